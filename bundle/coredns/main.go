@@ -1,6 +1,6 @@
-// CoreDNS with the plugins that a cluster's own DNS may want. Which plugins there are is decided when CoreDNS is compiled; left out are those that
-// answer from the interfaces of cloud providers and tracing services (azure, clouddns, etcd, nomad, route53, trace): their libraries are a third
-// of the compile, and nothing of them is used here. The official release has them.
+// CoreDNS with the plugins that the DNS of a cluster can use. Plugins are selected when CoreDNS is compiled. Those that get their answers from
+// cloud providers or tracing services are omitted (azure, clouddns, etcd, nomad, route53, trace): their libraries take a third of the time to
+// compile. The official release contains them.
 package main
 
 import (
