@@ -22,7 +22,7 @@ if [ ! -e "$containerd/.ready" ]; then
   }
   # containerd writes to its databases, so each machine has copies of these.
   cd "$containerd_template"
-  find . -name '*.db' | while read -r database; do cp --remove-destination "$database" "$containerd/$database"; done
+  find . -name '*.db' -exec cp --parents --remove-destination -t "$containerd" {} +
   : > "$containerd/.ready"
 fi
 

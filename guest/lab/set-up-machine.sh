@@ -5,7 +5,8 @@
 #   GATEWAY   default route
 : "${ADDRESS:?}" "${GATEWAY:?}"
 for controller in cpu cpuacct cpuset memory devices freezer blkio pids systemd; do
-  mount -o remount,rw,bind /sys/fs/cgroup/$controller 2>/dev/null
+  # None of them exists with version 2 of cgroups.
+  [ ! -d /sys/fs/cgroup/$controller ] || mount -o remount,rw,bind /sys/fs/cgroup/$controller 2>/dev/null
 done
 mount --make-rshared /
 # A lab uses IPv4 only. With IPv6 on, kube-proxy keeps a second set of rules and starts nft twice as often.

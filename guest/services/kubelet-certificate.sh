@@ -23,7 +23,7 @@ use() { ln -sfn "$PWD/$1" $current; }
 if [ ! -s $current ] || { ! invalid $issued && { [ $issued -nt $current ] || invalid $current; }; }; then use $issued; fi
 
 # After months without power, no API server can renew it. Control planes have the key of the authority. The kubelet renews this one within 30 days.
-if invalid $current && [ -s $authority.key ]; then
+if [ -s $authority.key ] && invalid $current; then
   umask 077
   serial=0x$(openssl rand -hex 16)
   openssl x509 -in $issued -x509toreq -copy_extensions copyall -signkey $issued |

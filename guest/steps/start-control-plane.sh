@@ -19,8 +19,9 @@ mkdir -p /etc/kubernetes/manifests && cd /etc/kubernetes/manifests || exit 1
 # One line for each component that runs: name, process, digest of its manifest.
 running() {
   for component in $components; do
+    [ -e "$component.yaml" ] || continue
     pid=$(first "$component")
-    [ -n "$pid" ] && [ -e "$component.yaml" ] && echo "$component $pid $(sha256sum <"$component.yaml" | cut -c1-64)"
+    [ -z "$pid" ] || echo "$component $pid $(sha256sum <"$component.yaml" | cut -c1-64)"
   done
 }
 
