@@ -41,7 +41,8 @@ const writeMark = async (paths: LabPaths, text: string): Promise<void> => {
  * the lab cannot conflict with others. The bridge has the last address of the subnet, which is the machines' default gateway and name
  * server. It also accepts packets to every outside address (a local default route). Nothing listens there, so connections are rejected at
  * once; a timeout would cost kubeadm 10 s and keepalived 6 s. It does not respond to ping, otherwise all addresses would appear to exist.
- * Throws the problems of `requireFreeNetwork`.
+ * Packets between machines skip the firewall here. It has no rules, but costs 5 % of the processor time of a cluster at rest. Throws the problems of
+ * `requireFreeNetwork`.
  */
 export const makeNetwork = async (paths: LabPaths, subnet: string): Promise<void> => {
   if (await hasNetwork(paths)) return
@@ -56,7 +57,8 @@ ip -n ${ns} link show ${paths.bridge} >/dev/null 2>&1 || ip -n ${ns} link add ${
 ip -n ${ns} addr replace ${gatewayOf(subnet)}/${prefixLength(subnet)} dev ${paths.bridge}
 ip -n ${ns} link set ${paths.bridge} up
 ip -n ${ns} route replace local default dev lo
-nsenter --net=/run/netns/${ns} sysctl -qw net.ipv4.ip_forward=0 net.ipv4.icmp_echo_ignore_all=1 net.ipv4.icmp_ratelimit=0
+nsenter --net=/run/netns/${ns} sysctl -eqw net.ipv4.ip_forward=0 net.ipv4.icmp_echo_ignore_all=1 net.ipv4.icmp_ratelimit=0 \\
+  net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0 net.bridge.bridge-nf-call-arptables=0
 `
   await runLocked(paths, 'network', script)
   await writeMark(paths, (await numbered(paths)) ?? ns)
