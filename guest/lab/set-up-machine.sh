@@ -4,6 +4,17 @@
 #   ADDRESS   address of the machine with its prefix length
 #   GATEWAY   default route
 : "${ADDRESS:?}" "${GATEWAY:?}"
+
+# The kubelet changes these settings, which all machines share with the computer: it would restart after a kernel error, and promise more
+# memory than it has. So each machine gets plain files instead.
+shared='kernel/panic kernel/panic_on_oops kernel/keys/root_maxbytes kernel/keys/root_maxkeys vm/overcommit_memory vm/panic_on_oom'
+own=/run/quorate-lab
+mkdir -p $own
+# shellcheck disable=SC2086 # a list
+(cd /proc/sys && cp $shared $own)
+for setting in $shared; do echo "$own/${setting##*/} /proc/sys/$setting none bind"; done > $own/fstab
+mount --all --fstab $own/fstab
+
 for controller in cpu cpuacct cpuset memory devices freezer blkio pids systemd; do
   # None of them exists with version 2 of cgroups.
   [ ! -d /sys/fs/cgroup/$controller ] || mount -o remount,rw,bind /sys/fs/cgroup/$controller 2>/dev/null

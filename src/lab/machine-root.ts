@@ -48,6 +48,9 @@ const unusedGenerators = ['cryptsetup', 'debug', 'fstab', 'getty', 'gpt-auto', '
   .concat(['rc-local', 'run', 'system-update', 'sysv', 'veritysetup'])
   .map((name) => `systemd-${name}-generator`)
 
+/** Debian's default kernel settings. They would change the kernel of this computer. */
+const sharedSettings = ['50-pid-max.conf', '99-protect-links.conf']
+
 const sshdSettings = `PasswordAuthentication no
 PermitRootLogin prohibit-password
 UseDNS no
@@ -110,9 +113,15 @@ export const writeMachineRoot = async (
     '/etc/systemd/system/quorate-lab-init.service',
     join(upper, 'etc/systemd/system/sysinit.target.wants/quorate-lab-init.service'),
   )
-  await mkdir(join(upper, 'etc/systemd/system-generators'), { recursive: true })
-  for (const unit of unusedUnits) await symlinkOnce('/dev/null', join(upper, 'etc/systemd/system', unit))
-  for (const name of unusedGenerators) await symlinkOnce('/dev/null', join(upper, 'etc/systemd/system-generators', name))
+  await mask(join(upper, 'etc/systemd/system'), unusedUnits)
+  await mask(join(upper, 'etc/systemd/system-generators'), unusedGenerators)
+  await mask(join(upper, 'etc/sysctl.d'), sharedSettings)
+}
+
+/** systemd ignores a file in /usr if the file with the same name in /etc is a link to /dev/null. */
+const mask = async (dir: string, names: readonly string[]): Promise<void> => {
+  await mkdir(dir, { recursive: true })
+  await Promise.all(names.map((name) => symlinkOnce('/dev/null', join(dir, name))))
 }
 
 const symlinkOnce = async (target: string, path: string): Promise<void> => {

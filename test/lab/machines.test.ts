@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process'
-import { existsSync, rmSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -88,6 +88,17 @@ describe('three machines', () => {
 
   it('do not change the network of this computer', () => {
     expect(hostNetwork()).toBe(before)
+  })
+
+  it('do not change the kernel settings of this computer', async () => {
+    const path = '/proc/sys/kernel/panic'
+    const seconds = readFileSync(path, 'utf8')
+    const machine = lab.fleet.machine('m-1')
+    const { stdout } = await machine.sh(`echo 77 >${path}; cat ${path}`)
+    const after = readFileSync(path, 'utf8')
+    if (after !== seconds) writeFileSync(path, seconds)
+    expect([stdout, after]).toEqual(['77\n', seconds])
+    expect((await machine.sh('/lib/systemd/systemd-sysctl --cat-config')).stdout).not.toMatch(/^-?(kernel|fs|vm)\./m)
   })
 
   it('are reachable through the relay, whose port forwards to the endpoint', async () => {
