@@ -1,6 +1,5 @@
 import { plannedOutage } from '../config/outage/planned.js'
 import type { Cluster } from '../model/cluster.js'
-import type { Emit } from '../model/event.js'
 import type { Batch, Plan } from '../model/plan.js'
 import { ProblemError, problem, problemError } from '../model/problem.js'
 import { expand, type Slot } from '../plan/expand.js'
@@ -13,6 +12,7 @@ import { bindSteps } from '../steps/work.js'
 import { gateWork } from './claims-work.js'
 import { servingOf } from './serving.js'
 import type { Session } from './session.js'
+import { withStages } from './stages.js'
 import { withoutGuesses } from './without-guesses.js'
 
 /** Phases and their work. Building a cluster is one tree; replacing a machine or restoring data are others. */
@@ -135,26 +135,4 @@ const unchanged = ({ steps, batches }: Prepared, { results }: RunOutcome): Probl
   const isReached = (machine: string): boolean => steps.some((step) => step.machine === machine && reached.has(step.id))
   const left = [...new Set(batches.flatMap((batch) => batch.machines))].filter((machine) => !isReached(machine))
   return left.length === 0 ? [] : [problemError('rollout-stopped', { machines: left.join(', ') })]
-}
-
-/** Emits events for stages. A stage starts with its first step and ends with its last. Stages overlap, which makes building fast. */
-const withStages = ({ stages, steps }: Prepared, emit: Emit): Emit => {
-  const left = new Map<string, number>()
-  const started = new Map<string, number>()
-  const stageOf = new Map(steps.map((s) => [s.id, s.stage]))
-  for (const step of steps) left.set(step.stage, (left.get(step.stage) ?? 0) + 1)
-  const title = (id: string): string => stages.find((s) => s.id === id)?.title ?? id
-  return (body) => {
-    const stage = 'step' in body ? stageOf.get(body.step) : undefined
-    if (stage !== undefined && !started.has(stage)) {
-      // A step that was already done emits only one event.
-      started.set(stage, performance.now() - ('ms' in body ? body.ms : 0))
-      emit({ type: 'stage.started', stage, title: title(stage) })
-    }
-    emit(body)
-    if (stage === undefined || (body.type !== 'step.done' && body.type !== 'step.failed')) return
-    const open = (left.get(stage) ?? 1) - 1
-    left.set(stage, open)
-    if (open === 0) emit({ type: 'stage.done', stage, ms: performance.now() - (started.get(stage) ?? 0) })
-  }
 }

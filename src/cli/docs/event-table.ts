@@ -26,7 +26,10 @@ export const eventTable: EventTable = {
     when: 'The first step of a stage starts. Stages can overlap.',
     fields: { stage: 'id of the stage', title: 'title of the stage' },
   },
-  'stage.done': { when: 'The last step of a stage finished.', fields: { stage: 'id of the stage', ms: 'milliseconds since it started' } },
+  'stage.done': {
+    when: 'The last step of a stage finished.',
+    fields: { stage: 'id of the stage', ms: 'milliseconds in which one of its steps ran' },
+  },
   'step.started': {
     when: 'A step starts, because its work is not done yet.',
     fields: { step, title, machine, reason: 'why the work is needed' },
