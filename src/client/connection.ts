@@ -100,7 +100,7 @@ export class EndpointAgent extends Agent {
       const onAbort = () => give(call.signal.reason as Error)
       const onError = (error: Error) => give(error)
       const onClose = () => give(new Error('connection closed during the TLS handshake'))
-      const timer = setTimeout(() => give(new Error(`no TLS handshake within ${Math.round(timeoutMs)} ms`)), timeoutMs)
+      const timer = setTimeout(() => give(new Error(`no TLS handshake within ${Math.round(call.connectMs)} ms`)), timeoutMs)
       const finish = () => {
         clearTimeout(timer)
         call.signal.removeEventListener('abort', onAbort)
