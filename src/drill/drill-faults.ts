@@ -4,7 +4,7 @@ import { randomOf } from '../faults/random.js'
 import { recordFault } from '../history/store.js'
 import type { Emit } from '../model/event.js'
 import { type Problem, type ProblemError, problemError } from '../model/problem.js'
-import type { FaultReport } from '../report/drill-report.js'
+import type { FaultReport, Redundancy } from '../report/drill-report.js'
 import { headlineOf } from '../report/verdict.js'
 import { chooseVictims } from './choose-victims.js'
 import type { DrillOptions } from './drill.js'
@@ -50,6 +50,9 @@ export const drillFaults = async (
     const record = await drillFault(environment, recording, { ...spec, ...options.pace }, planned, order, options)
     // Without a revert, nothing was changed.
     if (options.signal.aborted || record.moments.healedMs === undefined) continue
+    // Another wait would only prolong the overload.
+    const overload = planned.control === 'must-hold' && failureOf(environment, planned, record.redundancy.claims, options)
+    if (overload) return overload.problem
     if (record.undoProof.proven && (record.redundancy.back || options.force)) continue
     const lasting = await repair(environment, planned, options)
     if (lasting) return lasting.problem
@@ -132,11 +135,21 @@ const repair = async (environment: DrillEnvironment, planned: PlannedFault, opti
 const requireRecovered = async (
   environment: DrillEnvironment,
   after: PlannedFault,
-  { accepted, signal }: FaultsOptions,
+  options: FaultsOptions,
 ): Promise<ProblemError | undefined> => {
   // Throws only after an abort.
-  const waited = await environment.waitForClaims(repairedWithinMs, signal).catch(() => undefined)
-  const open = waited?.results.filter((one) => one.verdict !== 'True' && !accepted.has(one.id)) ?? []
+  const waited = await environment.waitForClaims(repairedWithinMs, options.signal).catch(() => undefined)
+  return failureOf(environment, after, waited?.results ?? [], options)
+}
+
+/** Undefined if all claims hold that held before the drill. */
+const failureOf = (
+  environment: DrillEnvironment,
+  after: PlannedFault,
+  claims: Redundancy['claims'],
+  { accepted }: FaultsOptions,
+): ProblemError | undefined => {
+  const open = claims.filter((one) => one.verdict !== 'True' && !accepted.has(one.id))
   const [first] = open
   return first && recoveryError(environment, after, open.length, `${first.claim} (${first.evidence})`)
 }

@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { monotonicMs, pause } from '../base/clock.js'
 import { reasonOf } from '../base/reason.js'
 import type { ActiveFault } from '../faults/active-fault.js'
@@ -155,17 +156,25 @@ export class FaultRun {
     const untilMs = monotonicMs() + (options.signal.aborted ? 0 : this.#limitMs)
     const redundancy = options.signal.aborted ? Promise.resolve() : this.#redundancy(untilMs)
     options.onPhase('settle')
-    await awaitClean(this.measurement, this.#moments.brokenMs ?? monotonicMs(), this.spec.settleMs, options.signal)
+    const { brokenMs = monotonicMs() } = this.#moments
+    await awaitClean(this.measurement, { brokenMs, forMs: this.spec.settleMs, untilMs }, options.signal)
     this.#moments.toMs = monotonicMs()
-    // The watch of a server that is still starting must be completed, too.
-    const unended = await this.measurement.endSet(Math.max(0, untilMs - monotonicMs())).catch((error) => {
+    if ((await this.#endSet(untilMs)) && prefix !== undefined) await this.#finals(prefix, untilMs)
+    options.onPhase('redundancy')
+    await redundancy
+  }
+
+  /** Ends the writes, and completes the watches, also that of a server that is still starting. False if Ctrl-C ended the wait. */
+  async #endSet(untilMs: number): Promise<boolean> {
+    const { signal } = this.options
+    const ending = this.measurement.endSet(signal.aborted ? 0 : Math.max(0, untilMs - monotonicMs())).catch((error) => {
       this.#stop(reasonOf(error))
       return ['all']
     })
-    if (unended.length > 0) this.record.notes.push(`watches not brought to their end: ${unended.join(', ')}`)
-    if (prefix !== undefined) await this.#finals(prefix, untilMs)
-    options.onPhase('redundancy')
-    await redundancy
+    const unended = await Promise.race([ending, once(signal, 'abort').then(() => undefined)])
+    if (!unended) this.#stop('interrupted')
+    else if (unended.length > 0) this.record.notes.push(`watches not brought to their end: ${unended.join(', ')}`)
+    return unended !== undefined
   }
 
   async #redundancy(untilMs: number): Promise<void> {

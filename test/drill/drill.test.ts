@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, describe, expect, it } from 'vitest'
+import { afterAll, describe, expect, it, vi } from 'vitest'
 import { type DrillResult, runDrill } from '../../src/drill/drill.js'
 import { judgeRun } from '../../src/drill/judge-run.js'
 import type { EventBody } from '../../src/model/event.js'
@@ -181,9 +181,22 @@ describe.concurrent('a drill', () => {
 
   it('injects nothing if the cluster already fails under the requests of the drill', async () => {
     const world = new FakeEnvironment({ 'no-fault': { redundancyMs: Number.POSITIVE_INFINITY }, 'quorum-lost': outage })
+    const waits = vi.spyOn(world, 'waitForClaims')
     const result = await drill(world, ['proxy-kill'])
     expect(result.problem?.code).toBe('Q6307')
     expect(world.done).not.toContain('inject proxy-kill')
+    // The first wait is before the requests begin.
+    expect(waits.mock.calls.slice(1).reduce((sumMs, [deadlineMs]) => sumMs + deadlineMs, 0)).toBeLessThanOrEqual(20_000)
+  })
+
+  it('does not wait for the watch of an unresponsive server after Ctrl-C', async () => {
+    const stop = new AbortController()
+    const world = new FakeEnvironment({})
+    const measure = world.measure.bind(world)
+    world.measure = async (sink) => ({ ...(await measure(sink)), endSet: () => new Promise(() => setImmediate(() => stop.abort())) })
+    const result = await drill(world, ['proxy-kill'], { signal: stop.signal })
+    expect(result.head.state).toBe('interrupted')
+    expect(verdicts(result)).toMatchObject({ 'no-fault': 'not-evaluated' })
   })
 
   it('ends, even if forced, when a fault cannot be reverted', async () => {

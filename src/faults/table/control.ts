@@ -17,7 +17,8 @@ export const controls: readonly FaultSpec[] = [
     goneWhen: 'there is nothing to revert',
     lost: nothing,
     predicted: 'nothing',
-    expects: {},
+    // Nothing has to recover. If checks fail, the requests of the drill overload the cluster, and they must end soon.
+    expects: { redundancyMs: 20_000 },
     holdMs: 8000,
     settleMs: 1000,
     requires: always,
