@@ -1,5 +1,5 @@
 # quorate in a container, for computers with an unsupported operating system. See docs/how-to/run-in-a-container.md.
-#   podman build -t quorate .
+#   podman build -t quorate -f Containerfile .
 #   podman run -d --name quorate --privileged --cgroupns=private --cpu-shares=8192 --tmpfs /run -v quorate:/var/lib/quorate quorate
 #   podman exec -it quorate quorate up
 
