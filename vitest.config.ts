@@ -14,7 +14,10 @@ const testTimeout = process.env.CI ? 90_000 : 30_000
 const fourAtOnce = { maxWorkers: 4, sequence: { groupOrder: 1 } }
 
 /** Folders whose tests create machines. */
-const machineFolders = ['lab', 'changes', 'vm', 'years']
+const machineFolders = ['lab', 'changes', 'vm', 'vm-drill', 'years']
+
+/** Virtual machines without hardware support are many times slower. */
+const limitMsOf = (folder: string): number => (folder.startsWith('vm') ? 7_200_000 : 600_000)
 
 /** They run the compiled program. Only one cluster at a time, because two would delay each other on a small computer. */
 const onMachines = (name: string) => ({
@@ -22,8 +25,8 @@ const onMachines = (name: string) => ({
     name,
     include: [`test/${name}/**/*.test.ts`],
     setupFiles: 'test/compile.ts',
-    testTimeout: 600_000,
-    hookTimeout: 600_000,
+    testTimeout: limitMsOf(name),
+    hookTimeout: limitMsOf(name),
     fileParallelism: false,
   },
 })

@@ -161,10 +161,10 @@ const important = ['cluster', 'hosts', 'killed', 'undo', 'drill', 'change-machin
 const rank = (name) => (important.includes(name) ? important.indexOf(name) : important.length)
 
 /** Runs one file after another. With QUORATE_TEST_MINUTES, no file starts later than this many minutes after the first stage. */
-const fileByFile = async (project, folder) => {
+const fileByFile = async (project, folder, limitMs) => {
   const left = testFiles(folder).sort((a, b) => rank(a) - rank(b) || a.localeCompare(b))
   const results = []
-  while (left.length > 0 && millisecondsLeft() > 0) results.push(await vitest(project, 30 * minute, `${folder}/${left.shift()}`))
+  while (left.length > 0 && millisecondsLeft() > 0) results.push(await vitest(project, limitMs, `${folder}/${left.shift()}`))
   const sum = (key) => results.reduce((total, one) => total + one[key], 0)
   if (left.length > 0)
     loudly(`THESE TESTS ARE SKIPPED, because ${testMinutes} minutes (QUORATE_TEST_MINUTES) have passed:\n${left.join('\n')}`)
@@ -177,15 +177,17 @@ const fileByFile = async (project, folder) => {
 }
 
 /** A stage that creates machines. */
-const onMachines = (project, folder) => async () => {
-  const why = noLab()
-  if (why === undefined) return fileByFile(project, folder)
-  const skipped = Math.max(1, countTests(folder))
-  loudly(
-    `THE TESTS OF ${project.toUpperCase()} ARE SKIPPED: ${why}.\nNothing below says that a cluster comes up or survives a failure. Run npm test as root on Linux.`,
-  )
-  return { passed: 0, failed: 0, skipped }
-}
+const onMachines =
+  (project, folder, limitMs = 30 * minute) =>
+  async () => {
+    const why = noLab()
+    if (why === undefined) return fileByFile(project, folder, limitMs)
+    const skipped = Math.max(1, countTests(folder))
+    loudly(
+      `THE TESTS OF ${project.toUpperCase()} ARE SKIPPED: ${why}.\nNothing below says that a cluster comes up or survives a failure. Run npm test as root on Linux.`,
+    )
+    return { passed: 0, failed: 0, skipped }
+  }
 
 /** Only files that a change affects are checked again, which saves most of the time. */
 const typeCheck = ['-p', 'tsconfig.json', '--noEmit', '--incremental', '--tsBuildInfoFile', '.quorate/types.tsbuildinfo']
@@ -206,7 +208,9 @@ const stages = [
   { name: 'real', run: async () => programsOfBundle().then(() => vitest('real', 15 * minute)), needs: ['bundle'], folder: 'test/real' },
   { name: 'lab', run: onMachines('lab', 'test/lab'), needs: ['bundle'], folder: 'test/lab' },
   { name: 'changes', run: onMachines('changes', 'test/changes'), needs: ['bundle'], folder: 'test/changes', long: true },
-  { name: 'vm', run: onMachines('vm', 'test/vm'), needs: ['bundle'], folder: 'test/vm', long: true },
+  // Builds a kernel if necessary. Without one, the next stage is skipped.
+  { name: 'vm-drill', run: onMachines('vm-drill', 'test/vm-drill', 180 * minute), needs: ['bundle'], folder: 'test/vm-drill', long: true },
+  { name: 'vm', run: onMachines('vm', 'test/vm', 90 * minute), needs: ['bundle'], folder: 'test/vm' },
   { name: 'years', run: onMachines('years', 'test/years'), needs: ['bundle'], folder: 'test/years', long: true },
   {
     name: 's3',

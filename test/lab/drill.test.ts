@@ -5,6 +5,7 @@ import { initText } from '../../src/config/init.js'
 import type { Event } from '../../src/model/event.js'
 import type { DrillReport, FaultReport } from '../../src/report/drill-report.js'
 import { clusters } from './clusters.js'
+import { expectProven } from './proven.js'
 
 const name = 't-drill'
 const { cwd, write, run, ok, kubectl } = clusters(name)
@@ -34,15 +35,7 @@ describe('a short drill of a real cluster', () => {
     const ended = await run(['drill', file, '--only', faults.join(','), '--out', records(), '-o', 'json'], { limitMs: 600_000 })
     expect([0, 4], ended.err).toContain(ended.exit)
     report = JSON.parse(ended.out) as DrillReport
-    expect(report.faults.map((one) => one.id).sort()).toEqual([...faults, 'no-fault', 'quorum-lost'].sort())
-    for (const one of report.faults) {
-      const said = `${one.id}: ${JSON.stringify(one.reasons)}`
-      expect(one.effectProof.proven, said).toBe(true)
-      expect(one.undoProof.proven, said).toBe(true)
-      expect(one.redundancy.back, said).toBe(true)
-      // The length of an outage depends on the load of this computer, but a write must never be lost.
-      expect(one.safety.verdict, said).toBe('valid')
-    }
+    expectProven(report, faults)
   })
 
   it('detects a permanent outage', () => {

@@ -6,7 +6,8 @@ import { runProcess } from '../../src/machine/process.js'
 import { packageFile } from '../../src/package.js'
 import { quorate } from '../lab/quorate.js'
 import { security } from './image.js'
-import { denials, findKernel, startMachine, type VirtualMachine } from './machine.js'
+import { findKernel } from './kernel.js'
+import { denials, startMachine, type VirtualMachine } from './machine.js'
 import { inNetwork, makeNetwork, removeNetwork } from './network.js'
 
 const kernel = findKernel()
@@ -61,7 +62,8 @@ nft -s list ruleset; ip -4 route; sysctl net.ipv4.tcp_retries2 net.ipv4.ip_forwa
 systemctl is-active containerd nginx haproxy keepalived; containerd --version; curl -s http://127.0.0.1/`
 
 /** Real hosts in all that quorate can see: their own kernel, systemd as the first process, cgroup v2, and only SSH as a way in. */
-describe.skipIf(!kernel)('hosts with a kernel of their own', () => {
+// quorate runs outside of them in real time, so emulated hosts would miss its deadlines.
+describe.skipIf(!kernel || kernel.kind === 'emulated')('hosts with a kernel of their own', () => {
   const cwd = mkdtempSync(join(tmpdir(), 'quorate-vm-hosts-'))
   const file = join(cwd, 'cluster.yaml')
   const hosts = [

@@ -2,14 +2,19 @@ import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { ownProcessor } from '../../src/base/processor.js'
 import { cacheRoot } from '../../src/bundle/cache.js'
 import { findBundle, readyKey, readyName } from '../../src/bundle/ready.js'
 import { defaults } from '../../src/config/defaults.js'
 import { packageFile } from '../../src/package.js'
+import type { Kernel } from './kernel.js'
 
 const run = (script: string, args: readonly string[]): void => {
-  execFileSync('sh', ['-ec', script, 'sh', ...args], { stdio: ['ignore', 'inherit', 'inherit'], timeout: 900_000 })
+  execFileSync('sh', ['-ec', script, 'sh', ...args], { stdio: ['ignore', 'inherit', 'inherit'], timeout: 1_800_000 })
 }
+
+/** Installs Debian packages on this computer. */
+export const installPackages = (...packages: string[]): void => run('"$@"', [packageFile('scripts/install-packages'), ...packages])
 
 /** The Debian release of the machines, and the security module of their kernel: apparmor, selinux, or by default that of the kernel. */
 const release = process.env.QUORATE_VM_DEBIAN ?? 'trixie'
@@ -19,25 +24,26 @@ const selinux = security === 'selinux' ? ['selinux-basics', 'selinux-policy-defa
 /** Debian installs AppArmor by default. */
 const system = ['systemd-sysv', 'dbus', 'udev', 'kmod', 'iproute2', 'procps', 'nftables', 'apparmor', ...selinux]
 
+/** The Node of Debian 12 is too old. There, the clone gets that of this computer, as if it had downloaded it. */
+const hasNode = release !== 'bookworm'
+const docker = ['docker.io', 'busybox-static', ...(release === 'bookworm' ? [] : ['docker-cli'])]
+
 /** What a machine is for. It has no network to install packages from, so its disk contains those that quorate would install. */
 export type Use = keyof typeof packagesFor
 const packagesFor = {
-  lab: ['systemd-container', 'openssh-client', 'nodejs'],
+  lab: ['systemd-container', 'openssh-client', ...(hasNode ? ['nodejs'] : []), ...docker],
   host: [
     ...['openssh-server', 'ca-certificates', 'haproxy', 'keepalived', 'iptables', 'conntrack', 'socat', 'ethtool', 'curl'],
     // Of an owner who already uses the host.
-    ...['ufw', 'firewalld', 'netplan.io', 'systemd-resolved', 'nginx-light', 'docker.io', 'busybox-static'],
-    ...(release === 'bookworm' ? [] : ['docker-cli']),
+    ...['ufw', 'firewalld', 'netplan.io', 'systemd-resolved', 'nginx-light', ...docker],
   ],
 }
-/** Debian's own kernel, for virtual machines without one. */
-const kernelPackages = ['linux-image-cloud-amd64', 'initramfs-tools']
 
 const makeDebian = `
 root=$1.root
 rm -rf "$root"
 mkdir -p "$root"
-mmdebstrap --quiet --variant=important --include="$2" "$4" - | tar -x -C "$root" --exclude='./dev/*'
+mmdebstrap --quiet --variant=important --architectures="$5" --include="$2" "$4" - | tar -x -C "$root" --exclude='./dev/*'
 install -m 755 "$3" "$root/usr/local/sbin/vm-test-console"
 cat >"$root/etc/systemd/system/vm-test-console.service" <<END
 [Service]
@@ -61,15 +67,17 @@ rm -rf "$root"
 `
 
 /** The disk with Debian, created once. Returns its path without the extension; its kernel, if it has one, is next to it. */
-export const debianDisk = (use: Use, withKernel: boolean): string => {
-  const console = join(import.meta.dirname, 'console.sh')
-  const include = [...system, ...packagesFor[use], ...(withKernel ? kernelPackages : [])].join(',')
+export const debianDisk = (use: Use, { kind, processor }: Kernel): string => {
+  const console = packageFile('test/vm/console.sh')
+  const kernel = kind === 'user-mode' ? [] : [`linux-image-cloud-${processor}`, 'initramfs-tools']
+  const include = [...system, ...packagesFor[use], ...kernel].join(',')
   const key = createHash('sha256').update(makeDebian).update(include).update(readFileSync(console)).digest('hex').slice(0, 12)
   const dir = packageFile('.quorate/vm')
   const disk = join(dir, `${release}-${key}`)
   if (existsSync(`${disk}.raw`)) return disk
   mkdirSync(dir, { recursive: true })
-  run(makeDebian, [disk, include, console, release])
+  installPackages('mmdebstrap', ...(processor === ownProcessor() ? [] : ['arch-test', 'qemu-user-static']))
+  run(makeDebian, [disk, include, console, release, processor])
   renameSync(`${disk}.new`, `${disk}.raw`)
   return disk
 }
@@ -84,17 +92,29 @@ cd "$2"
 for path in $4; do copy "$path" "$1.files/cache/$path"; done
 cd "$3"
 for path in bundle dist examples guest node_modules package.json quorate schema test; do copy "$path" "$1.files/clone/$path"; done
+if [ -n "$5" ]; then install -D "$5" "$1.files/clone/.quorate/node/bin/node"; fi
 truncate -s 20G "$1"
 mkfs.ext4 -q -L quorate -d "$1.files" "$1"
 rm -rf "$1.files"
 `
 
-/** Creates a disk with this clone and its bundle. The lab uses the same disk, so that images are hard links there, too. */
-export const quorateDisk = async (path: string): Promise<void> => {
-  rmSync(path, { force: true })
+/** A cache with the bundle for this processor, and the paths in it that a lab needs. */
+const bundleFiles = async (processor: string): Promise<[cache: string, paths: string]> => {
+  if (processor !== ownProcessor()) {
+    const cache = process.env.QUORATE_VM_CACHE
+    if (!cache) throw new Error(`the bundle is missing: set QUORATE_VM_CACHE to a copy of ~/.cache/quorate from an ${processor} computer`)
+    return [cache, 'ready-* objects/*']
+  }
   const wanted = { kubernetesVersion: defaults.kubernetesVersion, metallb: false }
   const bundle = await findBundle(wanted)
   if (!bundle) throw new Error('the bundle is missing: ./quorate bundle build')
   const paths = [readyName(await readyKey(wanted), bundle.source), ...Object.keys(bundle.objects).map((label) => `objects/${label}`)]
-  run(makeQuorate, [path, cacheRoot(), packageFile('.'), paths.join(' ')])
+  return [cacheRoot(), paths.join(' ')]
+}
+
+/** Creates a disk with this clone and its bundle. The lab uses the same disk, so that images are hard links there, too. */
+export const quorateDisk = async (path: string, processor: string): Promise<void> => {
+  rmSync(path, { force: true })
+  const [cache, paths] = await bundleFiles(processor)
+  run(makeQuorate, [path, cache, packageFile('.'), paths, hasNode ? '' : process.execPath])
 }

@@ -1,35 +1,19 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { denials, findKernel, startMachine, type VirtualMachine } from './machine.js'
+import { beforeAll, describe, expect, it } from 'vitest'
+import { ordinaryComputer } from './computer.js'
+import { findKernel } from './kernel.js'
+import { denials } from './machine.js'
 
 const kernel = findKernel()
-if (!kernel)
-  console.log(
-    'skipped: no kernel for virtual machines (set QUORATE_VM_KERNEL to a user mode kernel, or install QEMU where /dev/kvm exists)',
-  )
+if (!kernel) console.log('skipped: no kernel for virtual machines (install QEMU on a computer with KVM, or run scripts/build-vm-kernel)')
 
-/** Settings of typical computers: swap, and a firewall that does not forward packets, as with Docker. */
-const ordinary = `
-set -e
-fallocate -l 512M /srv/quorate/swap; chmod 600 /srv/quorate/swap; mkswap /srv/quorate/swap >/dev/null; swapon /srv/quorate/swap
-nft add table ip filter; nft 'add chain ip filter FORWARD { type filter hook forward priority 0; policy drop; }'
-`
+/** What a lab must not change: the page of the owner's container, the firewall, and kernel settings that a kubelet or Debian would set. */
+const ownersState = `busybox wget -qO- http://127.0.0.1:8080/ && nft -s list ruleset 2>/dev/null | sha256sum
+sysctl kernel.panic kernel.panic_on_oops vm.overcommit_memory fs.protected_regular`
 
 describe.skipIf(!kernel)('a lab on a computer with systemd and cgroup v2', () => {
-  let vm: VirtualMachine
-  const sh = async (script: string): Promise<string> => {
-    const { exit, output } = await vm.sh(`cd /srv/quorate/clone
-export QUORATE_NO_BUILD=1 QUORATE_CACHE=/srv/quorate/cache QUORATE_STATE=/srv/quorate/state
-${script}`)
-    console.log(`$ ${script.trim()}\n${output}`)
-    if (exit !== 0) throw new Error(`exit status ${exit}: ${script}\n${output}`)
-    return output
-  }
+  const { attempt, sh } = ordinaryComputer(kernel, { kvm: 1, 'user-mode': 1, emulated: 10 })
   const power = (verb: 'freeze' | 'thaw' | 'powerOff', machine: string) => sh(`node test/vm/power.mjs single ${verb} ${machine}`)
-  const answers = (machine: string) =>
-    vm
-      .sh(`cd /srv/quorate/clone; export QUORATE_NO_BUILD=1 QUORATE_STATE=/srv/quorate/state
-timeout 5 ./quorate ssh --file single ${machine} true`)
-      .then(({ exit }) => exit === 0)
+  const answers = async (machine: string) => (await attempt(`timeout 5 ./quorate ssh --file single ${machine} true`)).exit === 0
   /** Everything that a lab could leave behind. */
   const traces = () =>
     sh(`find /run/netns /run/systemd/nspawn/* /run/systemd/transient /srv/quorate/state/labs -mindepth 1 2>/dev/null
@@ -37,16 +21,20 @@ grep -e quorate_ -e /srv/quorate/state -e nspawn /proc/mounts; systemctl list-un
 find /sys/fs/cgroup -name 'quorate?s*'; pgrep -af 'nspawn|relay-main|kubelet'; true`)
 
   let before: string
+  let owners: string
   beforeAll(async () => {
-    if (kernel) vm = await startMachine(kernel, { use: 'lab' })
-    await sh(ordinary)
     before = await traces()
-  }, 600_000)
-  afterAll(() => vm?.remove())
+    owners = await sh(`sysctl -qw fs.protected_regular=1\n${ownersState}`)
+  })
 
-  it('starts with swap and a firewall that does not forward packets', async () => {
+  it('starts with swap, a firewall and Docker', async () => {
     expect(await sh('cat /proc/1/comm; stat -f -c %T /sys/fs/cgroup; swapon --show=NAME --noheadings')).toMatch(/^systemd\ncgroup2fs\n\S+/)
     expect(await sh('./quorate up examples/single.yaml --plain')).toMatch(/(\d+) of \1 necessary checks pass/)
+  })
+
+  it('does not affect the computer', async () => {
+    expect(owners).toMatch(/^hello/)
+    expect(await sh(ownersState)).toBe(owners)
   })
 
   it('has a machine that can be frozen and continued', async () => {

@@ -1,33 +1,10 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
-import { accessSync, constants, existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { availableParallelism, tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { createInterface } from 'node:readline'
-import { packageFile } from '../../src/package.js'
+import { type Machine, machineCommand } from './command.js'
 import { debianDisk, quorateDisk, security } from './image.js'
-import { inNetwork } from './network.js'
-
-/** The program for a virtual machine: a user mode kernel, or QEMU with hardware support. */
-export type Kernel = { kind: 'user-mode'; path: string } | { kind: 'qemu' }
-
-const mayUse = (path: string): boolean => {
-  try {
-    accessSync(path, constants.R_OK | constants.W_OK)
-    return true
-  } catch {
-    return false
-  }
-}
-
-/** $QUORATE_VM_KERNEL, otherwise .quorate/vm/linux in the clone, otherwise QEMU if /dev/kvm is usable. Undefined if none is available. */
-export const findKernel = (): Kernel | undefined => {
-  const named = process.env.QUORATE_VM_KERNEL
-  if (named) return { kind: 'user-mode', path: resolve(packageFile('.'), named) }
-  const own = packageFile('.quorate/vm/linux')
-  if (existsSync(own)) return { kind: 'user-mode', path: own }
-  const hasQemu = (process.env.PATH ?? '').split(':').some((dir) => existsSync(join(dir, 'qemu-system-x86_64')))
-  return hasQemu && mayUse('/dev/kvm') ? { kind: 'qemu' } : undefined
-}
+import type { Kernel } from './kernel.js'
 
 export interface Answer {
   exit: number
@@ -42,34 +19,6 @@ export interface VirtualMachine {
   remove(): Promise<void>
 }
 
-/** A machine for a lab has this clone in /srv/quorate/clone and its bundle in /srv/quorate/cache. A host has only a network card. */
-export type Machine = { use: 'lab' } | { use: 'host'; card: number }
-
-/** Parameters of the kernel. SELinux only warns by default. */
-const securityParameters = security ? [`security=${security}`, ...(security === 'selinux' ? ['selinux=1', 'enforcing=1'] : [])] : []
-
-const macOf = (card: number): string => `52:54:00:00:00:0${card}`
-
-/** Always uses the same single processor, because each system call of a user mode kernel takes eight times as long with more. */
-const userMode = (kernel: string, dir: string, machine: Machine): string[] => {
-  const card = machine.use === 'host' ? machine.card : 0
-  return [
-    ...['taskset', '-c', String(card % availableParallelism()), kernel, 'mem=4G', 'ncpus=1', 'seccomp=on', 'noreboot', `uml_dir=${dir}/`],
-    ...['umid=uml', 'root=/dev/ubda', 'rw', `ubda=${dir}/root`, 'con=null', 'con0=null,fd:2', 'ssl=null', 'ssl0=fd:0,fd:1'],
-    ...securityParameters,
-    machine.use === 'lab' ? `ubdb=${dir}/quorate` : `vec0:transport=raw,ifname=card${card},depth=128,gro=0,mac=${macOf(card)}`,
-  ]
-}
-
-const qemu = (debian: string, dir: string, machine: Machine): string[] => [
-  ...['qemu-system-x86_64', '-enable-kvm', '-cpu', 'host', '-smp', '2', '-m', '6G', '-display', 'none', '-no-reboot'],
-  ...['-kernel', `${debian}.vmlinuz`, '-initrd', `${debian}.initrd.img`, '-append'],
-  ['root=LABEL=root rw console=ttyS1', ...securityParameters].join(' '),
-  ...['root', ...(machine.use === 'lab' ? ['quorate'] : [])].flatMap((disk) => ['-drive', `file=${dir}/${disk},format=raw,if=virtio`]),
-  ...['-serial', 'stdio', '-serial', 'file:/dev/stderr', '-nic'],
-  machine.use === 'lab' ? 'none' : `tap,ifname=card${machine.card},script=no,downscript=no,model=virtio,mac=${macOf(machine.card)}`,
-]
-
 /**
  * In a user mode kernel, each page of a process can be a memory mapping of this computer. Above the limit, an API server only handles page
  * faults.
@@ -79,19 +28,25 @@ const raiseMappings = (): void => {
   if (Number(readFileSync(path, 'utf8')) < 1_048_576) writeFileSync(path, '1048576')
 }
 
-/** Allows for a busy computer. */
-const bootMs = 300_000
+/** Allows for an emulator on a busy computer. */
+const bootMs = 600_000
+
+/** Creates the disks of a machine in `dir`, and returns the command that runs it. */
+const prepare = async (kernel: Kernel, machine: Machine, dir: string): Promise<string[]> => {
+  const debian = debianDisk(machine.use, kernel)
+  const argv = machineCommand(kernel, debian, dir, machine)
+  execFileSync('cp', ['--sparse=always', '--reflink=auto', `${debian}.raw`, `${dir}/root`])
+  if (machine.use === 'lab') await quorateDisk(`${dir}/quorate`, kernel.processor)
+  if (kernel.kind === 'user-mode') raiseMappings()
+  return argv
+}
 
 export const startMachine = async (kernel: Kernel, machine: Machine): Promise<VirtualMachine> => {
-  const debian = debianDisk(machine.use, kernel.kind === 'qemu')
   const dir = mkdtempSync('/var/tmp/quorate-vm-')
-  execFileSync('cp', ['--sparse=always', '--reflink=auto', `${debian}.raw`, `${dir}/root`])
-  if (machine.use === 'lab') await quorateDisk(`${dir}/quorate`)
-  if (kernel.kind === 'user-mode') raiseMappings()
-  const argv = [
-    ...(machine.use === 'host' ? inNetwork : []),
-    ...(kernel.kind === 'user-mode' ? userMode(kernel.path, dir, machine) : qemu(debian, dir, machine)),
-  ]
+  const argv = await prepare(kernel, machine, dir).catch((error: unknown) => {
+    rmSync(dir, { recursive: true, force: true })
+    throw error
+  })
   // The kernel ends it if the tests are killed.
   const child = spawn('setpriv', ['--pdeathsig', 'KILL', ...argv], {
     stdio: ['pipe', 'pipe', openSync(`${dir}/console.log`, 'w')],

@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process'
-import type { Kernel } from './machine.js'
+import { installPackages } from './image.js'
+import type { Kernel } from './kernel.js'
 
 /** Network of virtual machines, as a namespace of this computer. It has no way out. */
 const namespace = 'quorate-test-vm'
@@ -16,9 +17,10 @@ export const removeNetwork = (): void => {
  * user mode kernel reads raw packets, so the devices must not leave checksums and segments to hardware.
  */
 export const makeNetwork = (address: string, cards: number, kernel: Kernel): void => {
+  installPackages('iproute2', 'ethtool')
   removeNetwork()
   const card =
-    kernel.kind === 'qemu'
+    kernel.kind !== 'user-mode'
       ? 'ip netns exec "$0" ip tuntap add "card$n" mode tap; ip -n "$0" link set "card$n" master bridge up'
       : `ip -n "$0" link add "card$n" type veth peer name "port$n"
   for end in "card$n" "port$n"; do ip netns exec "$0" ethtool -K "$end" tx off rx off sg off tso off gso off gro off >/dev/null; done

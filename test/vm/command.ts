@@ -1,0 +1,78 @@
+import { execFileSync } from 'node:child_process'
+import { availableParallelism } from 'node:os'
+import { packageFile } from '../../src/package.js'
+import { installPackages, security } from './image.js'
+import type { Kernel } from './kernel.js'
+import { inNetwork } from './network.js'
+
+/**
+ * A machine for a lab has this clone in /srv/quorate/clone and its bundle in /srv/quorate/cache. A second of its clock takes `slowdown` real
+ * seconds, so its processor appears this many times faster. A host has only a network card.
+ */
+export type Machine = { use: 'lab'; slowdown: number } | { use: 'host'; card: number }
+
+/** Parameters of the kernel. SELinux only warns by default. */
+const securityParameters = security ? [`security=${security}`, ...(security === 'selinux' ? ['selinux=1', 'enforcing=1'] : [])] : []
+
+const macOf = (card: number): string => `52:54:00:00:00:0${card}`
+const memoryOf = ({ use }: Machine): string => (use === 'lab' ? '6G' : '4G')
+
+/** Always uses the same single processor, because each system call of a user mode kernel takes eight times as long with more. */
+const userMode = (kernel: string, dir: string, machine: Machine): string[] => {
+  const card = machine.use === 'host' ? machine.card : 0
+  return [
+    ...['taskset', '-c', String(card % availableParallelism()), kernel, `mem=${memoryOf(machine)}`, 'ncpus=1', 'seccomp=on', 'noreboot'],
+    ...[`uml_dir=${dir}/`, 'umid=uml', 'root=/dev/ubda', 'rw', `ubda=${dir}/root`],
+    ...['con=null', 'con0=null,fd:2', 'ssl=null', 'ssl0=fd:0,fd:1', ...securityParameters],
+    machine.use === 'lab' ? `ubdb=${dir}/quorate` : `vec0:transport=raw,ifname=card${card},depth=128,gro=0,mac=${macOf(card)}`,
+  ]
+}
+
+/** On both, the machine receives commands on ttyS0, and writes its console to standard error. */
+const boards = {
+  amd64: {
+    package: 'qemu-system-x86',
+    argv: ['qemu-system-x86_64', '-serial', 'stdio', '-serial', 'file:/dev/stderr'],
+    model: 'Westmere',
+    console: 'ttyS1',
+  },
+  arm64: {
+    package: 'qemu-system-arm',
+    argv: [
+      ...['qemu-system-aarch64', '-machine', 'virt,gic-version=max', '-serial', 'file:/dev/stderr'],
+      ...['-chardev', 'stdio,id=commands', '-device', 'pci-serial,chardev=commands'],
+    ],
+    model: 'neoverse-n1',
+    console: 'ttyAMA0',
+  },
+}
+
+const qemu = ({ kind, processor }: Kernel, debian: string, dir: string, machine: Machine): string[] => {
+  if (processor !== 'amd64' && processor !== 'arm64') throw new Error(`virtual machines are amd64 or arm64, not ${processor}`)
+  const board = boards[processor]
+  installPackages(board.package)
+  return [
+    ...board.argv,
+    ...(kind === 'kvm' ? ['-enable-kvm', '-cpu', 'host'] : ['-cpu', board.model]),
+    ...['-smp', '2', '-m', memoryOf(machine), '-display', 'none', '-no-reboot'],
+    ...['-kernel', `${debian}.vmlinuz`, '-initrd', `${debian}.initrd.img`, '-append'],
+    [`root=LABEL=root rw console=${board.console} mitigations=off`, ...securityParameters].join(' '),
+    ...['root', ...(machine.use === 'lab' ? ['quorate'] : [])].flatMap((disk) => ['-drive', `file=${dir}/${disk},format=raw,if=virtio`]),
+    '-nic',
+    machine.use === 'lab' ? 'none' : `tap,ifname=card${machine.card},script=no,downscript=no,model=virtio,mac=${macOf(machine.card)}`,
+  ]
+}
+
+const slowClock = (slowdown: number, dir: string): string[] => {
+  if (slowdown === 1) return []
+  installPackages('gcc', 'libc6-dev')
+  const library = `${dir}/slow-clock.so`
+  execFileSync('gcc', ['-shared', '-fPIC', '-O2', `-DSLOWDOWN=${slowdown}`, '-o', library, packageFile('test/vm/slow-clock.c')])
+  return ['env', `LD_PRELOAD=${library}`]
+}
+
+/** The command that runs a machine whose disks are in `dir`. `debian` is the result of `debianDisk`. */
+export const machineCommand = (kernel: Kernel, debian: string, dir: string, machine: Machine): string[] => [
+  ...(machine.use === 'host' ? inNetwork : slowClock(machine.slowdown, dir)),
+  ...(kernel.kind === 'user-mode' ? userMode(kernel.path, dir, machine) : qemu(kernel, debian, dir, machine)),
+]
