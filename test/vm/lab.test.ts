@@ -11,7 +11,7 @@ const ownersState = `busybox wget -qO- http://127.0.0.1:8080/ && nft -s list rul
 sysctl kernel.panic kernel.panic_on_oops vm.overcommit_memory fs.protected_regular`
 
 describe.skipIf(!kernel)('a lab on a computer with systemd and cgroup v2', () => {
-  const { attempt, sh } = ordinaryComputer(kernel, { kvm: 1, 'user-mode': 1, emulated: 10 })
+  const { attempt, sh } = ordinaryComputer(kernel, { kvm: 1, 'user-mode': 5, emulated: 10 })
   const power = (verb: 'freeze' | 'thaw' | 'powerOff', machine: string) => sh(`node test/vm/power.mjs single ${verb} ${machine}`)
   const answers = async (machine: string) => (await attempt(`timeout 5 ./quorate ssh --file single ${machine} true`)).exit === 0
   /** Everything that a lab could leave behind. */
