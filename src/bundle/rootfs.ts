@@ -9,6 +9,16 @@ import type { Amount } from './progress.js'
 /** Documentation and translations, which a machine does not need. */
 const excluded = ['/usr/share/man/*', '/usr/share/doc/*', '/usr/share/locale/*', '/usr/share/info/*', '/usr/share/lintian/*']
 
+/**
+ * Settings of dpkg. They are written after mmdebstrap has extracted the first packages: with its option for them, it starts Python for each
+ * package, which takes a quarter of the time. dpkg need not wait for the disk, because the cache does that once at the end.
+ */
+const setUpDpkg = [
+  `printf 'path-exclude=%s\\n' ${excluded.map(shellQuote).join(' ')} > "$1"/etc/dpkg/dpkg.cfg.d/no-documentation`,
+  'echo force-unsafe-io > "$1"/etc/dpkg/dpkg.cfg.d/no-sync',
+  `rm -rf ${excluded.map((path) => `"\${1:?}"${path}`).join(' ')}`,
+].join(' && ')
+
 const setUp = (debian: Pins['debian']): string =>
   [
     // Packages enable their programs at boot. quorate starts them when their configuration exists.
@@ -16,12 +26,12 @@ const setUp = (debian: Pins['debian']): string =>
     `systemctl --root="$1" mask ${debian.mask.join(' ')} >/dev/null 2>&1 || true`,
     'systemctl --root="$1" set-default multi-user.target >/dev/null 2>&1',
     'rm -f "$1"/etc/ssh/ssh_host_* "$1"/etc/machine-id "$1"/var/lib/dbus/machine-id; : > "$1"/etc/machine-id',
-    'rm -rf "$1"/var/cache/apt/* "$1"/var/lib/apt/lists/* "$1"/var/log/*.log',
+    'rm -rf "$1"/var/cache/apt/* "$1"/var/lib/apt/lists/* "$1"/var/log/*.log "$1"/etc/dpkg/dpkg.cfg.d/no-sync',
     'mkdir -p "$1"/var/lib/quorate "$1"/opt/cni/bin "$1"/usr/local/share/quorate',
   ].join('; ')
 
 /** Label of the root file system in the cache. */
-export const rootfsLabel = (debian: Pins['debian']): string => `rootfs-${keyOf(debian, excluded, setUp(debian), process.arch)}`
+export const rootfsLabel = (debian: Pins['debian']): string => `rootfs-${keyOf(debian, setUpDpkg, setUp(debian), process.arch)}`
 
 const stages = ['fetching package lists', 'fetching packages', 'extracting', 'installing', 'setting up']
 
@@ -37,7 +47,7 @@ export const makeRootfs = async (dir: string, debian: Pins['debian'], amount: Am
     // Ubuntu's own keys do not include those of Debian.
     '--keyring=/usr/share/keyrings/debian-archive-keyring.gpg',
     `--include=${debian.packages.join(',')}`,
-    ...excluded.map((path) => `--dpkgopt=path-exclude=${path}`),
+    `--extract-hook=${setUpDpkg}`,
     `--customize-hook=${setUp(debian)}`,
     debian.suite,
     join(dir, 'root'),
