@@ -25,16 +25,21 @@ const entryOf = async (root: string, path: string, signal?: AbortSignal): Promis
   return { ...common, kind: 'f', size: s.size, is: await digestOfFile(at, signal) }
 }
 
+/** A root file system has 10,000 small files. One after another, most of the time would be spent waiting for other threads. */
+const filesAtOnce = 32
+
 /** Every entry below a folder with its digest, sorted by path. Omits the list itself. */
 export const listTree = async (root: string, signal?: AbortSignal): Promise<ManifestEntry[]> => {
   const all: ManifestEntry[] = []
   const walk = async (folder: string): Promise<void> => {
-    for (const name of (await readdir(join(root, folder))).sort()) {
+    const names = (await readdir(join(root, folder))).sort().filter((name) => folder !== '' || name !== manifestName)
+    for (let at = 0; at < names.length; at += filesAtOnce) {
       signal?.throwIfAborted()
-      if (folder === '' && name === manifestName) continue
-      const entry = await entryOf(root, folder ? `${folder}/${name}` : name, signal)
-      all.push(entry)
-      if (entry.kind === 'd') await walk(entry.path)
+      const entries = names.slice(at, at + filesAtOnce).map((name) => entryOf(root, join(folder, name), signal))
+      for (const entry of await Promise.all(entries)) {
+        all.push(entry)
+        if (entry.kind === 'd') await walk(entry.path)
+      }
     }
   }
   await walk('')
