@@ -42,12 +42,7 @@ const one = (program, args, limitMs, later) => async () => {
 /** Installs a browser for the tests of the report page if possible. Otherwise these tests are skipped with a message. */
 const browser = async () => {
   if (process.getuid?.() !== 0 || !existsSync('/usr/bin/apt-get') || existsSync('/usr/bin/chromium')) return
-  try {
-    const { installPackages } = await import('../dist/bundle/host-packages.js')
-    await installPackages(({ text }) => console.log(text), ['chromium'])
-  } catch (error) {
-    console.error(error.message)
-  }
+  await run('scripts/install-packages', ['chromium'], 10 * minute)
 }
 
 const begun = Date.now()
