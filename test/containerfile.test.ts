@@ -5,7 +5,7 @@ import { labWeight } from '../src/lab/cgroups.js'
 
 it('the container image contains all packages that quorate needs, and nothing that was compiled on the host', () => {
   const text = readFileSync('Containerfile', 'utf8')
-  const packages = (['bundle', 'runc', 'lab', 'modules'] as const).flatMap((purpose) => missingPackages(purpose, () => false))
+  const packages = (['rootfs', 'pause', 'runc', 'lab', 'modules'] as const).flatMap((purpose) => missingPackages(purpose, () => false))
   for (const name of packages) expect(text).toMatch(new RegExp(`\\s${name}\\s`))
   const ignored = readFileSync('.dockerignore', 'utf8').split('\n')
   for (const name of ['node_modules', 'dist', '.quorate']) expect(ignored).toContain(name)

@@ -1,81 +1,86 @@
-import { basename, dirname, join } from 'node:path'
-import type { Emit } from '../model/event.js'
-import type { ReadyBundle, Source } from './bundle.js'
-import type { Cache, ProduceOptions } from './cache.js'
-import { makeContainerdTemplate } from './containerd-template.js'
+import { join } from 'node:path'
+import type { ReadyBundle } from './bundle.js'
 import { keyOf } from './digest.js'
-import { makeImages, readImages } from './images.js'
+import { withImageStore } from './image-store.js'
+import { makeImage, programsOfImage, readImage } from './images.js'
 import { makeLayer, programVersions, snapshotPath } from './layer.js'
-import { makePause, pauseSource } from './pause.js'
-import type { Pins } from './pins.js'
-import { shownStep } from './progress.js'
+import { pauseLabel } from './pause.js'
+import type { ImagePin } from './pins.js'
+import type { Programs, ProgramsWork } from './programs.js'
+import { type Amount, shownStep } from './progress.js'
 import { contentKey, digestsOfObjects } from './ready.js'
+import { rootfsLabel } from './rootfs.js'
+import { together } from './together.js'
 
-export interface Parts {
-  cache: Cache
-  kubernetesVersion: string
-  pins: Pins
-  /** Folder with bundle.yaml. */
-  pinsDir: string
-  source: Source
-  /** Path of each program, below a folder of the cache. */
-  programs: Readonly<Record<string, string>>
-  rootfs: string
-  emit: Emit
-  options: ProduceOptions
-}
+/**
+ * Creates what the disks of machines are made of: the images, containerd's folder and the layer. Runs while the programs and the root file
+ * system arrive in the cache, and starts each part as soon as its own inputs are there. Abort it if one of them will not arrive.
+ */
+export const assemble = async (kubernetesVersion: string, { source, labels }: Programs, work: ProgramsWork): Promise<ReadyBundle> => {
+  const { cache, dir, pins, emit, options } = work
+  const programs = new Map([...labels, ['pause', pauseLabel]])
+  const labelsOf = (names: Iterable<string>): string[] => [...new Set([...names].map((name) => labelOf(programs, name)))].sort()
+  const pathOf = (name: string): string => join(cache.place(labelOf(programs, name)), name)
+  const debian = rootfsLabel(pins.debian)
+  const rootfs = join(cache.place(debian), 'root')
+  const inputs = [...labelsOf(programs.keys()), debian]
 
-const labelOf = (path: string): string => basename(path)
+  /** An artefact that is made of others. */
+  const part = (name: string, recipe: unknown, needs: string[], make: (out: string, signal: AbortSignal) => Promise<void>) => {
+    const label = `${name}-${keyOf(recipe, needs)}`
+    const produce = async (signal: AbortSignal): Promise<void> => {
+      await cache.waitFor(needs, signal)
+      await cache.produce(label, (out) => make(out, signal), { ...options, signal })
+    }
+    return { label, produce }
+  }
 
-/** Creates the images, the layer and containerd's folder from programs and a root file system. The same for every source. */
-export const assemble = async ({
-  cache,
-  kubernetesVersion,
-  pins,
-  pinsDir,
-  source,
-  programs,
-  rootfs,
-  emit,
-  options,
-}: Parts): Promise<ReadyBundle> => {
-  const pauseDir = await cache.produce(`pause-${keyOf(pauseSource)}`, (dir) => makePause(dir, options.signal), options)
-  const binaries: Record<string, string> = { ...programs, pause: join(pauseDir, 'pause') }
-  const madeOf = [...new Set(Object.values(binaries).map((p) => labelOf(dirname(p))))].sort()
-  const rootfsLabel = labelOf(dirname(rootfs))
-  const imagesDir = await shownStep(emit, 'bundle/images', 'container images', (amount) =>
-    cache.produce(
-      `images-${keyOf(pins.images, madeOf, rootfsLabel)}`,
-      (dir) => makeImages(dir, pins.images, binaries, rootfs, amount),
-      options,
-    ),
+  const imageOf = (pin: ImagePin) => {
+    const needs = [...labelsOf(programsOfImage(pin)), ...(pin.debian ? [debian] : [])]
+    return part(`image-${pin.program}`, pin, needs, (out) => makeImage(out, pin, pathOf, rootfs))
+  }
+  const images = pins.images.map(imageOf)
+  const imageLabels = images.map(({ label }) => label)
+
+  const unpack = (out: string, signal: AbortSignal, amount: Amount): Promise<void> =>
+    withImageStore(out, pathOf, signal, async (add) => {
+      let done = 0
+      const addWhenMade = async (label: string, each: AbortSignal): Promise<void> => {
+        await cache.waitFor([label], each)
+        await add((await readImage(cache.place(label))).archive, each)
+        done++
+        // Before that, the time left would be that of other steps.
+        if (inputs.every(cache.find)) amount(done, images.length, 'images')
+      }
+      await together(signal, (each) => imageLabels.map((label) => addWhenMade(label, each)))
+    })
+  const store = part('store', imageLabels, labelsOf(['containerd', 'ctr']), (out, signal) =>
+    shownStep(emit, 'bundle/images', 'container images', (amount) => unpack(out, signal, amount), signal),
   )
-  const images = await readImages(imagesDir)
-  const layerDir = await cache.produce(
-    `layer-${keyOf(pins.install, madeOf)}`,
-    (dir) => makeLayer(dir, pins, binaries, options.signal),
-    options,
-  )
-  const layer = join(layerDir, 'root')
-  const containerdDir = await shownStep(emit, 'bundle/containerd', 'images unpacked', (amount) =>
-    cache.produce(
-      `store-${keyOf(labelOf(imagesDir), labelOf(layerDir))}`,
-      (dir) => makeContainerdTemplate(dir, join(layer, 'usr/local/bin'), images, amount, options.signal),
-      options,
-    ),
-  )
-  const objects = await digestsOfObjects(cache.root, [...madeOf, rootfsLabel, ...[imagesDir, layerDir, containerdDir].map(labelOf)])
+
+  const versions = programVersions(pins)
+  const installed = labelsOf(Object.values(pins.install).flat())
+  const layer = part('layer', [pins.install, versions], installed, (out, signal) => makeLayer(out, pins, pathOf, signal))
+
+  const parts = [...images, store, layer]
+  await together(options.signal, (signal) => [cache.waitFor(inputs, signal), ...parts.map(({ produce }) => produce(signal))])
   return {
     kubernetesVersion,
-    versions: programVersions(pins),
+    versions,
     source,
     rootfs,
-    layer,
-    binaries,
-    images,
-    containerd: join(containerdDir, 'root'),
-    emptyEtcdSnapshot: join(layer, snapshotPath),
-    digest: await contentKey(pins, pinsDir),
-    objects,
+    layer: join(cache.place(layer.label), 'root'),
+    binaries: Object.fromEntries([...programs.keys()].map((name) => [name, pathOf(name)])),
+    images: await Promise.all(imageLabels.map((label) => readImage(cache.place(label)))),
+    containerd: join(cache.place(store.label), 'root'),
+    emptyEtcdSnapshot: join(cache.place(layer.label), 'root', snapshotPath),
+    digest: await contentKey(pins, dir),
+    objects: await digestsOfObjects(cache.root, [...inputs, ...parts.map(({ label }) => label)]),
   }
+}
+
+const labelOf = (programs: Programs['labels'], name: string): string => {
+  const label = programs.get(name)
+  if (!label) throw new Error(`the bundle needs ${name}, but no pin provides it`)
+  return label
 }

@@ -19,6 +19,10 @@ export interface ProduceOptions {
 
 export interface Cache {
   root: string
+  /** Folder that an artefact has when it is finished. */
+  place(label: string): string
+  /** Waits until other work has finished these artefacts. That work has the time limit, and its failure must abort the signal. */
+  waitFor(labels: readonly string[], signal: AbortSignal): Promise<void>
   /** Folder of a finished artefact, or undefined. `label` is NAME-KEY. */
   find(label: string): string | undefined
   /**
@@ -44,7 +48,15 @@ export const openCache = (root: string = cacheRoot()): Cache => {
     underLock(root, label, options, () => withFolder(root, label, work))
   return {
     root,
+    place,
     find,
+    waitFor: async (labels, signal) => {
+      await until(
+        { everyMs: 100, withinMs: Infinity, signal },
+        async () => labels.every(find) || undefined,
+        () => undefined,
+      )
+    },
     scratch,
     produce: async (label, make, options = {}) => {
       const found = find(label)

@@ -1,12 +1,12 @@
-import { join } from 'node:path'
 import type { Emit } from '../model/event.js'
 import { assemble } from './assemble.js'
 import type { Bundle, ReadyBundle, Source } from './bundle.js'
-import { type Cache, openCache, type ProduceOptions } from './cache.js'
+import { type Cache, openCache } from './cache.js'
 import { chooseSources } from './choose-source.js'
 import { ensureHostPackages } from './host-packages.js'
-import { type Pins, pinsDir, readPins, select } from './pins.js'
-import { programsFrom } from './programs.js'
+import { makePause, pauseLabel } from './pause.js'
+import { pinsDir, readPins, select } from './pins.js'
+import { type ProgramsWork, withPrograms } from './programs.js'
 import { type Amount, shownStep } from './progress.js'
 import { readReady, readyKey, writeReady } from './ready.js'
 import { makeRootfs, rootfsLabel } from './rootfs.js'
@@ -32,8 +32,8 @@ export interface BundleOptions {
 const sourcesOf = (source: BundleOptions['source']): Source[] => (source === 'auto' ? ['modules', 'releases'] : [source])
 
 /**
- * Returns the bundle for one version and creates only what the cache does not contain: programs (from Go modules or official releases) and
- * the root file system in parallel, then images, then containerd's folder. Two processes share the work, and a killed one resumes. If the
+ * Returns the bundle for one version and creates only what the cache does not contain: programs (from Go modules or official releases), the
+ * root file system and what is made of them, all at the same time. Two processes share the work, and a killed one resumes. If the
  * bundle is ready, this takes milliseconds. Throws go-missing to download-failed, version-not-in-bundle, go-too-old.
  */
 export const ensureBundle = async (options: BundleOptions): Promise<Bundle> => (await prepareBundle(options)).bundle
@@ -54,29 +54,17 @@ export const prepareBundle = async (options: BundleOptions): Promise<{ bundle: R
   await requireSpace(cache.root, options.neededBytes ?? coldBytes)
   await cache.sweep()
   const counted = counting(cache)
-  const produce = (signal?: AbortSignal): ProduceOptions => ({
-    ...(signal ? { signal } : {}),
-    waiting: (who) => emit({ type: 'note', level: 'info', text: `waiting for another build of the same programs: ${who}` }),
-  })
+  // Another build usually works on several parts that this one needs.
+  let isAnnounced = false
+  const waiting = (who: string): void => {
+    if (!isAnnounced) emit({ type: 'note', level: 'info', text: `waiting for another build of the same programs: ${who}` })
+    isAnnounced = true
+  }
   try {
-    // Debian's packages and the root file system wait for the network and the disk, and the compiler needs the processor. In parallel, all of
-    // it takes little longer than the compiler.
-    const work = (signal: AbortSignal) =>
-      [
-        ensureHostPackages(emit, 'bundle').then(() => rootfsOf(counted, pins, emit, signal, produce(signal))),
-        programsFrom(sources, { cache: counted, dir, pins, emit, options: produce(signal) }),
-      ] as const
-    const [rootfs, { source, programs }] = await together(options.signal, work)
-    const bundle = await assemble({
-      cache: counted,
-      kubernetesVersion,
-      pins,
-      pinsDir: dir,
-      source,
-      programs,
-      rootfs,
-      emit,
-      options: produce(options.signal),
+    const [bundle] = await together(options.signal, (signal) => {
+      const work = { cache: counted, dir, pins, emit, options: { signal, waiting } }
+      const assembled = withPrograms(sources, work, (programs, own) => assemble(kubernetesVersion, programs, own))
+      return [assembled, ensureRootfs(work), ensurePause(work)] as const
     })
     await writeReady(cache.root, key, bundle)
     return { bundle, made: counted.made() }
@@ -85,9 +73,15 @@ export const prepareBundle = async (options: BundleOptions): Promise<{ bundle: R
   }
 }
 
-const rootfsOf = async (cache: Cache, pins: Pins, emit: Emit, signal: AbortSignal, options: ProduceOptions): Promise<string> => {
-  const work = (amount: Amount) => cache.produce(rootfsLabel(pins.debian), (out) => makeRootfs(out, pins.debian, amount, signal), options)
-  return join(await shownStep(emit, 'bundle/rootfs', 'Debian root file system', work, signal), 'root')
+const ensureRootfs = async ({ cache, pins: { debian }, emit, options }: ProgramsWork): Promise<void> => {
+  await ensureHostPackages(emit, 'rootfs')
+  const work = (amount: Amount) => cache.produce(rootfsLabel(debian), (out) => makeRootfs(out, debian, amount, options.signal), options)
+  await shownStep(emit, 'bundle/rootfs', 'Debian root file system', work, options.signal)
+}
+
+const ensurePause = async ({ cache, emit, options }: ProgramsWork): Promise<void> => {
+  await ensureHostPackages(emit, 'pause')
+  await cache.produce(pauseLabel, (out) => makePause(out, options.signal), options)
 }
 
 /** A cache that counts the artefacts created in it. */

@@ -5,12 +5,14 @@ import { problemError } from '../model/problem.js'
 
 /**
  * Debian packages that this computer needs, each with a file that it installs, by the work that needs them. Ubuntu has the keys of Debian
- * only in a package. The C compiler makes the small program of the pause container. Compiling runc also needs the library for its filters.
+ * only in a package.
  */
 const needed = {
-  bundle: [
+  rootfs: [
     ['mmdebstrap', '/usr/bin/mmdebstrap'],
     ['debian-archive-keyring', '/usr/share/keyrings/debian-archive-keyring.gpg'],
+  ],
+  pause: [
     ['gcc', '/usr/bin/gcc'],
     ['libc6-dev', '/usr/include/stdio.h'],
   ],
@@ -31,6 +33,14 @@ const needed = {
 
 export type Purpose = keyof typeof needed
 
+const reasons: Record<Purpose, string> = {
+  rootfs: 'to create the root file system of machines',
+  pause: 'to compile the program of the pause container',
+  runc: 'to compile runc',
+  lab: 'to run machines',
+  modules: 'to load a kernel module',
+}
+
 /** Packages whose file does not exist on this computer. */
 export const missingPackages = (purpose: Purpose, exists: (path: string) => boolean = existsSync): string[] =>
   needed[purpose].filter(([, files]) => !files.split(':').some((file) => exists(file))).map(([pkg]) => pkg)
@@ -39,17 +49,22 @@ let last: Promise<unknown> = Promise.resolve()
 
 /** Installs what is missing for a purpose. Calls wait for each other, because apt-get runs only once at a time. */
 export const ensureHostPackages = (emit: Emit, purpose: Purpose): Promise<void> => {
-  const own = last.then(() => installPackages(emit, missingPackages(purpose)))
+  const own = last.then(() => installPackages(emit, purpose, missingPackages(purpose)))
   last = own.catch(() => undefined)
   return own
 }
 
 /** Installs packages with apt-get and reports them. Throws host-package-missing, which contains the command, if it cannot. */
-export const installPackages = async (emit: Emit, missing: readonly string[], uid = process.getuid?.()): Promise<void> => {
+export const installPackages = async (
+  emit: Emit,
+  purpose: Purpose,
+  missing: readonly string[],
+  uid = process.getuid?.(),
+): Promise<void> => {
   if (missing.length === 0) return
   const packages = missing.join(' ')
   if (uid !== 0) throw problemError('host-package-missing', { packages, reason: 'this needs root' })
-  emit({ type: 'note', level: 'info', text: `installing on this computer: ${packages}` })
+  emit({ type: 'note', level: 'info', text: `installing on this computer, ${reasons[purpose]}: ${packages}` })
   // A new computer often installs updates in the background, which holds the lock of dpkg.
   const script = `export DEBIAN_FRONTEND=noninteractive
 install() { apt-get install -y -qq --no-install-recommends -o DPkg::Lock::Timeout=120 ${packages}; }

@@ -18,18 +18,12 @@ const versionsText = (pins: Pins): string =>
  * Fills `dir`/root with the files that are mounted over the root file system of a machine: programs, their versions, and a snapshot of an
  * empty etcd. The programs are hard links to the cache, so they need no space.
  */
-export const makeLayer = async (
-  dir: string,
-  pins: Pins,
-  programs: Readonly<Record<string, string>>,
-  signal?: AbortSignal,
-): Promise<void> => {
+export const makeLayer = async (dir: string, pins: Pins, pathOf: (program: string) => string, signal?: AbortSignal): Promise<void> => {
   const root = join(dir, 'root')
   for (const [folder, names] of Object.entries(pins.install)) {
     await mkdir(join(root, folder), { recursive: true })
     for (const name of names) {
-      const from = programs[name]
-      if (!from) throw new Error(`${name} must be installed, but no pin provides it`)
+      const from = pathOf(name)
       const to = join(root, folder, name)
       await link(from, to).catch(() => copyFile(from, to))
       await chmod(to, 0o755)

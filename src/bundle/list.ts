@@ -1,11 +1,10 @@
 import { join } from 'node:path'
 import type { ReadyBundle, Source } from './bundle.js'
 import type { Cache } from './cache.js'
-import { moduleLabel } from './from-modules.js'
-import { releaseLabel } from './from-releases.js'
-import { goVersion } from './go-build.js'
+import { canCompile } from './go-build.js'
 import { type ManifestEntry, readManifest } from './manifest.js'
 import { type Pins, pinsDir, readPins, select } from './pins.js'
+import { locatePrograms, type Programs } from './programs.js'
 import { readyBundles } from './ready.js'
 import { rootfsLabel } from './rootfs.js'
 
@@ -19,19 +18,6 @@ export interface BundlePart {
   sizeBytes?: number
   /** sha256 of a program or of an image's manifest; for a tree, the key of its inputs. */
   digest?: string
-}
-
-/** Objects on disk: the label of each program's object, and of the root file system. */
-interface Labels {
-  source: Source
-  programs: Map<string, string>
-}
-
-const labelsOf = async (pins: Pins, dir: string, source: Source, go: string | undefined): Promise<Labels> => {
-  const programs = new Map<string, string>()
-  if (source === 'releases') for (const pin of pins.releases) for (const name of pin.programs) programs.set(name, releaseLabel(pin))
-  else if (go) for (const pin of pins.modules) for (const { as } of pin.programs) programs.set(as, await moduleLabel(dir, pin, go))
-  return { source, programs }
 }
 
 /** The lists of objects. Each is read once. */
@@ -49,18 +35,19 @@ const treeSize = (entries: readonly ManifestEntry[]): number => entries.reduce((
 
 const labelOfPath = (cache: Cache, path: string): string => path.slice(cache.root.length + 1).split('/')[1] ?? ''
 
+const programsIn = (cache: Cache, { source, binaries }: ReadyBundle): Programs => ({
+  source,
+  labels: new Map(Object.entries(binaries).map(([name, path]) => [name, labelOfPath(cache, path)])),
+})
+
 /** Every pinned part of the bundle, and whether this computer has it. Reads only lists and runs no program except `go env`. */
 export const listBundle = async (cache: Cache, kubernetesVersion: string, dir: string = pinsDir): Promise<BundlePart[]> => {
   const ready = (await readyBundles(cache.root, dir)).filter(({ wanted }) => wanted.kubernetesVersion === kubernetesVersion)
   const bundle = ready.at(-1)?.bundle
   const pins = select(await readPins(kubernetesVersion, dir), ready.at(-1)?.wanted ?? { metallb: false })
-  const go = bundle ? undefined : await goVersion().catch(() => undefined)
-  const source = bundle?.source ?? (go ? 'modules' : 'releases')
-  const labels = await labelsOf(pins, dir, source, go)
+  const located = bundle ? programsIn(cache, bundle) : await locatePrograms((await canCompile()) ? 'modules' : 'releases', pins, dir)
   const listOf = manifests(cache)
-  const programs = pins.modules
-    .flatMap((m) => m.programs)
-    .map((program) => programPart(cache, program.as, program.version, labels, bundle, listOf))
+  const programs = pins.modules.flatMap((m) => m.programs).map((program) => programPart(program.as, program.version, located, listOf))
   return [
     ...(await Promise.all(programs)),
     ...(await imageParts(cache, pins, bundle, listOf)),
@@ -70,30 +57,22 @@ export const listBundle = async (cache: Cache, kubernetesVersion: string, dir: s
 
 type ListOf = (label: string | undefined) => Promise<ManifestEntry[]>
 
-const programPart = async (
-  cache: Cache,
-  name: string,
-  version: string,
-  { source, programs }: Labels,
-  bundle: ReadyBundle | undefined,
-  listOf: ListOf,
-): Promise<BundlePart> => {
-  const at = bundle?.binaries[name]
-  const entry = (await listOf(at ? labelOfPath(cache, at) : programs.get(name))).find((e) => e.path === name)
+const programPart = async (name: string, version: string, { source, labels }: Programs, listOf: ListOf): Promise<BundlePart> => {
+  const entry = (await listOf(labels.get(name))).find((e) => e.path === name)
   const found = entry ? { sizeBytes: entry.size, digest: `sha256:${entry.is}` } : {}
   return { name, version, kind: 'program', source, present: entry !== undefined, ...found }
 }
 
-const imageParts = async (cache: Cache, pins: Pins, bundle: ReadyBundle | undefined, listOf: ListOf): Promise<BundlePart[]> => {
-  const list = await listOf(bundle?.images[0] && labelOfPath(cache, bundle.images[0].archive))
-  return pins.images.map(({ reference, program }) => {
-    const [, name = reference, version = ''] = /^(.*):([^:/]+)$/.exec(reference) ?? []
-    const digest = bundle?.images.find((i) => i.reference === reference)?.digest
-    const sizeBytes = list.find((e) => e.path === `${program}.tar`)?.size
-    const found = digest && sizeBytes !== undefined ? { digest, sizeBytes } : {}
-    return { name, version, kind: 'image', source: 'quorate', present: digest !== undefined, ...found }
-  })
-}
+const imageParts = (cache: Cache, pins: Pins, bundle: ReadyBundle | undefined, listOf: ListOf): Promise<BundlePart[]> =>
+  Promise.all(
+    pins.images.map(async ({ reference, program }) => {
+      const [, name = reference, version = ''] = /^(.*):([^:/]+)$/.exec(reference) ?? []
+      const image = bundle?.images.find((i) => i.reference === reference)
+      const sizeBytes = (await listOf(image && labelOfPath(cache, image.archive))).find((e) => e.path === `${program}.tar`)?.size
+      const found = image && sizeBytes !== undefined ? { digest: image.digest, sizeBytes } : {}
+      return { name, version, kind: 'image', source: 'quorate', present: image !== undefined, ...found }
+    }),
+  )
 
 const treeParts = async (
   cache: Cache,

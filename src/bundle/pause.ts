@@ -2,13 +2,14 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { runProcess } from '../machine/process.js'
 import { contained } from './contained.js'
+import { keyOf } from './digest.js'
 
 /**
  * The program of the pause container: it keeps a pod's namespaces open, reaps orphaned processes, and ends on SIGTERM. Every pod has one;
  * in C it needs a few kilobytes. Like the original, `-v` only prints the version: before an upgrade, kubeadm runs it in a Job and waits for
  * its end.
  */
-export const pauseSource = `#include <signal.h>
+const pauseSource = `#include <signal.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -22,6 +23,8 @@ int main(int count, char **words) {
   for (;;) pause();
 }
 `
+
+export const pauseLabel = `pause-${keyOf(pauseSource)}`
 
 /** Compiles `dir`/pause. It is static, because its image contains nothing else. */
 export const makePause = async (dir: string, signal?: AbortSignal): Promise<void> => {

@@ -3,10 +3,11 @@ import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
 import type { Source } from './bundle.js'
 import type { Cache } from './cache.js'
-import { programsFromModules } from './from-modules.js'
-import { programsFromReleases, type ReleaseOptions } from './from-releases.js'
-import { canCompile } from './go-build.js'
+import { moduleLabel, programsFromModules } from './from-modules.js'
+import { programsFromReleases, type ReleaseOptions, releaseLabel } from './from-releases.js'
+import { canCompile, goVersion } from './go-build.js'
 import type { Pins } from './pins.js'
+import { together } from './together.js'
 
 export interface ProgramsWork {
   cache: Cache
@@ -17,21 +18,45 @@ export interface ProgramsWork {
   options: ReleaseOptions
 }
 
+/** The programs of one source, whether the cache has them yet or not. */
+export interface Programs {
+  source: Source
+  /** Label of the artefact with each program, by the name of the program. */
+  labels: ReadonlyMap<string, string>
+}
+
+/** Throws go-missing and go-too-old, for modules. */
+export const locatePrograms = async (source: Source, pins: Pins, dir: string): Promise<Programs> => {
+  const labels = new Map<string, string>()
+  if (source === 'releases') for (const pin of pins.releases) for (const name of pin.programs) labels.set(name, releaseLabel(pin))
+  else {
+    const go = await goVersion()
+    for (const pin of pins.modules) for (const { as } of pin.programs) labels.set(as, await moduleLabel(dir, pin, go))
+  }
+  return { source, labels }
+}
+
 /**
- * Returns the path of each program, from the first source that delivers them. A file with a wrong digest is an error, not a reason to try
- * another source.
+ * Puts the programs into the cache, from the first source that delivers them, and runs `use` at the same time. If a source fails, `use` is
+ * aborted, and starts again with the next one. A file with a wrong digest is an error, not a reason to try another source.
  */
-export const programsFrom = async (
+export const withPrograms = async <T>(
   [source, ...others]: readonly [Source, ...Source[]],
   work: ProgramsWork,
-): Promise<{ source: Source; programs: Record<string, string> }> => {
+  use: (programs: Programs, work: ProgramsWork) => Promise<T>,
+): Promise<T> => {
   const { cache, dir, pins, emit, options } = work
+  const programs = await locatePrograms(source, pins, dir)
   try {
-    const programs =
-      source === 'modules'
-        ? await programsFromModules(cache, dir, pins.modules, emit, options)
-        : await programsFromReleases(cache, pins.releases, emit, options)
-    return { source, programs }
+    const [result] = await together(options.signal, (signal) => {
+      const own = { ...options, signal }
+      const arriving =
+        source === 'modules'
+          ? programsFromModules(cache, dir, pins.modules, emit, own)
+          : programsFromReleases(cache, pins.releases, emit, own)
+      return [use(programs, { ...work, options: own }), arriving] as const
+    })
+    return result
   } catch (error) {
     const [next, ...rest] = others
     const failed = error instanceof ProblemError && error.problem.code === problemCodes['download-failed']
@@ -40,6 +65,6 @@ export const programsFrom = async (
     if (!(await canCompile())) throw problemError('no-bundle-source', { url, reason: error.summary }, { cause: error })
     const text = `${url}: ${error.summary}. Compiling the programs instead, which takes minutes`
     emit({ type: 'note', level: 'warning', text })
-    return programsFrom([next, ...rest], work)
+    return withPrograms([next, ...rest], work, use)
   }
 }

@@ -4,7 +4,7 @@ import { ProblemError, problem } from '../model/problem.js'
 export type Amount = (done: number, total: number, unit: string, note?: string) => void
 
 /**
- * Shows work as one step of progress. The step appears with its first amount, so work that was already done is not shown. Errors are shown
+ * Shows work as one step of progress. The step begins with its first amount, so work that was already done is not shown. Errors are shown
  * and thrown again, except if `signal` aborted: then the error belongs to other work.
  */
 export const shownStep = async <T>(
@@ -14,11 +14,14 @@ export const shownStep = async <T>(
   work: (amount: Amount) => Promise<T>,
   signal?: AbortSignal,
 ): Promise<T> => {
-  const startedMs = performance.now()
+  let startedMs = 0
   let started = false
   try {
     const value = await work((done, total, unit, note) => {
-      if (!started) emit({ type: 'step.started', step: id, title })
+      if (!started) {
+        startedMs = performance.now()
+        emit({ type: 'step.started', step: id, title })
+      }
       started = true
       emit({ type: 'step.progress', step: id, done, total, unit, ...(note ? { note } : {}) })
     })

@@ -84,18 +84,18 @@ describe('a full disk', () => {
 
 describe('packages of this computer', () => {
   it('are detected by their files', () => {
-    expect(missingPackages('bundle', () => true)).toEqual([])
-    expect(missingPackages('bundle', (file) => file !== '/usr/bin/gcc')).toEqual(['gcc'])
+    expect(missingPackages('pause', () => true)).toEqual([])
+    expect(missingPackages('pause', (file) => file !== '/usr/bin/gcc')).toEqual(['gcc'])
     expect(missingPackages('lab', (file) => file !== '/usr/sbin/ip')).toEqual([])
     expect(missingPackages('lab', (file) => !/\/(ip|sysctl)$/.test(file))).toEqual(['iproute2', 'procps'])
   })
 
   it('are listed in the error if they cannot be installed', async () => {
-    const failure = installPackages(() => undefined, ['mmdebstrap', 'gcc'], 1000)
+    const failure = installPackages(() => undefined, 'rootfs', ['mmdebstrap', 'gcc'], 1000)
     await expect(failure).rejects.toMatchObject({ problem: { code: 'Q2004', data: { packages: 'mmdebstrap gcc' } } })
   })
 
   it('cause no output if all are installed', async () => {
-    await expect(installPackages(() => expect.unreachable(), [], 1000)).resolves.toBeUndefined()
+    await expect(installPackages(() => expect.unreachable(), 'rootfs', [], 1000)).resolves.toBeUndefined()
   })
 })

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import { openCache } from '../../src/bundle/cache.js'
 import { goVersion } from '../../src/bundle/go-build.js'
 import { readPins } from '../../src/bundle/pins.js'
-import { programsFrom } from '../../src/bundle/programs.js'
+import { withPrograms } from '../../src/bundle/programs.js'
 import type { EventBody } from '../../src/model/event.js'
 import { tinyPins } from './tiny.js'
 
@@ -25,7 +25,10 @@ const programs = async (events: EventBody[] = []) => {
   const pinsDir = await tinyPins(join(dir, 'pins'))
   const pins = await readPins('v1.36.3', pinsDir)
   const work = { cache: openCache(join(dir, 'cache')), dir: pinsDir, pins, emit: (e: EventBody) => events.push(e), options: {} }
-  return programsFrom(['releases', 'modules'], work)
+  return withPrograms(['releases', 'modules'], work, async ({ source, labels }, { cache, options }) => {
+    await cache.waitFor([...labels.values()], options.signal ?? expect.unreachable())
+    return { source, programs: { greet: cache.find(labels.get('greet') ?? '') } }
+  })
 }
 
 it.skipIf(!go)('are compiled if the releases cannot be downloaded', { timeout: 120_000 }, async () => {

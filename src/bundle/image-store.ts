@@ -1,23 +1,21 @@
 import { spawn } from 'node:child_process'
-import { existsSync, openSync } from 'node:fs'
+import { closeSync, existsSync, openSync } from 'node:fs'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { until } from '../base/until.js'
 import { runProcess } from '../machine/process.js'
 import { contained } from './contained.js'
-import type { Amount } from './progress.js'
 
 /**
- * Creates a /var/lib/containerd in which every image is imported and unpacked, with a temporary containerd. Lab machines link it instead of
+ * Creates a /var/lib/containerd with a temporary containerd, which unpacks each archive that `fill` adds. Lab machines link it instead of
  * unpacking 900 MB each: this takes milliseconds instead of seconds, and all machines share the same pages in memory.
  */
-export const makeContainerdTemplate = async (
+export const withImageStore = async (
   dir: string,
-  bin: string,
-  images: readonly { reference: string; archive: string }[],
-  amount: Amount,
-  signal?: AbortSignal,
+  pathOf: (program: string) => string,
+  signal: AbortSignal,
+  fill: (add: (archive: string, signal: AbortSignal) => Promise<void>) => Promise<void>,
 ): Promise<void> => {
   const root = join(dir, 'root')
   const run = await mkdtemp(join(tmpdir(), 'quorate-containerd-'))
@@ -32,27 +30,26 @@ export const makeContainerdTemplate = async (
   )
   const log = openSync(join(run, 'log'), 'a')
   // In a mount namespace of its own: unpacking mounts each layer for a moment, and a killed build must not leave a mount.
-  const [command, ...args] = contained(['unshare', '--mount', '--', join(bin, 'containerd'), '--config', config])
+  const [command, ...args] = contained(['unshare', '--mount', '--', pathOf('containerd'), '--config', config])
   const child = spawn(command, args, {
     stdio: ['ignore', log, log],
-    env: { ...process.env, PATH: `${bin}:${process.env.PATH ?? ''}` },
+    env: { ...process.env, PATH: `${dirname(pathOf('containerd'))}:${process.env.PATH ?? ''}` },
   })
+  closeSync(log)
   const ended = new Promise<void>((done) => {
     child.once('exit', () => done())
     child.once('error', () => done())
   })
   try {
     await until(
-      { everyMs: 50, withinMs: 10_000, signal },
+      { everyMs: 50, withinMs: 60_000, signal },
       async () => existsSync(socket) || undefined,
       () => false,
     )
-    const ctr: [string, ...string[]] = [join(bin, 'ctr'), '--address', socket, '--namespace', 'k8s.io']
-    for (const [at, { reference, archive }] of images.entries()) {
-      amount(at, images.length, 'images', reference)
-      await runProcess([...ctr, 'images', 'import', '--local', archive], { timeoutMs: 180_000, ...(signal ? { signal } : {}) })
-    }
-    amount(images.length, images.length, 'images')
+    const ctr: [string, ...string[]] = [pathOf('ctr'), '--address', socket, '--namespace', 'k8s.io']
+    await fill(async (archive, each) => {
+      await runProcess([...ctr, 'images', 'import', '--local', archive], { timeoutMs: 600_000, signal: each })
+    })
   } finally {
     child.kill('SIGTERM')
     const timer = setTimeout(() => child.kill('SIGKILL'), 10_000)
