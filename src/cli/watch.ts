@@ -1,3 +1,5 @@
+import { pause } from '../base/clock.js'
+import { unlessAborted } from '../base/unless-aborted.js'
 import { type Context, sizeOf } from './context.js'
 import { clearBelow, clearLineEnd, hideCursor, showCursor } from './progress/terminal.js'
 import { cutTo } from './style.js'
@@ -9,18 +11,6 @@ export interface WatchOptions {
   inPlace: boolean
 }
 
-const pause = (ms: number, signal: AbortSignal): Promise<void> =>
-  new Promise((done) => {
-    if (signal.aborted) return done()
-    const timer = setTimeout(end, ms)
-    function end() {
-      clearTimeout(timer)
-      signal.removeEventListener('abort', end)
-      done()
-    }
-    signal.addEventListener('abort', end)
-  })
-
 const home = '\x1b[H'
 const otherScreen = '\x1b[?1049h'
 const ownScreen = '\x1b[?1049l'
@@ -28,11 +18,10 @@ const ownScreen = '\x1b[?1049l'
 /** Draws lines repeatedly until the signal aborts, then returns 130, like every interrupted command. An error of `look` ends it. */
 export const watch = async (look: () => Promise<string[]>, { context, intervalMs, inPlace }: WatchOptions): Promise<number> => {
   const { out, signal } = context
-  const aborted = new Promise<undefined>((done) => signal.addEventListener('abort', () => done(undefined), { once: true }))
   if (inPlace) out.write(otherScreen + hideCursor)
   try {
     while (!signal.aborted) {
-      const lines = await Promise.race([look(), aborted])
+      const lines = await unlessAborted(look(), signal)
       if (lines === undefined) break
       if (inPlace) {
         const size = sizeOf(out)

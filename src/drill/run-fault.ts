@@ -1,6 +1,6 @@
-import { once } from 'node:events'
 import { monotonicMs, pause } from '../base/clock.js'
 import { reasonOf } from '../base/reason.js'
+import { unlessAborted } from '../base/unless-aborted.js'
 import type { ActiveFault } from '../faults/active-fault.js'
 import type { FaultSpec } from '../faults/fault.js'
 import type { FaultRecorder } from '../history/store.js'
@@ -171,7 +171,7 @@ export class FaultRun {
       this.#stop(reasonOf(error))
       return ['all']
     })
-    const unended = await Promise.race([ending, once(signal, 'abort').then(() => undefined)])
+    const unended = await unlessAborted(ending, signal)
     if (!unended) this.#stop('interrupted')
     else if (unended.length > 0) this.record.notes.push(`watches not brought to their end: ${unended.join(', ')}`)
     return unended !== undefined
