@@ -8,7 +8,7 @@ export interface Amount {
   total: number
   unit: string
   note?: string
-  /** Samples of the last minute, to estimate the remaining time. */
+  /** Recent samples, to estimate the remaining time. */
   samples: { atMs: number; done: number }[]
 }
 
@@ -71,7 +71,8 @@ export const emptyRun = (verb: string, nowMs: number): RunState => ({
 /** Name of the counted units for this command. */
 export const stepWord = (verb: string): string => (verb === 'drill' ? 'faults' : 'steps')
 
-const windowMs = 60_000
+/** The speed of a compilation differs by a factor of five from one minute to another. */
+const windowMs = 300_000
 
 const laneOf = (state: RunState, machine: string): Lane => {
   const known = state.lanes.get(machine)
@@ -173,7 +174,7 @@ export const takeEvent = (state: RunState, event: Event): void => {
   }
 }
 
-/** Remaining milliseconds at the speed of the last minute. Undefined until the speed is known. */
+/** Remaining milliseconds at the recent speed. Undefined until the speed is known. */
 export const remainingMs = (amount: Amount): number | undefined => {
   const first = amount.samples[0]
   const last = amount.samples.at(-1)

@@ -80,7 +80,7 @@ describe('drawFrame', () => {
 })
 
 describe('remainingMs', () => {
-  it('uses the speed of the last minute, and returns nothing without one', () => {
+  it('uses the recent speed, and returns nothing without one', () => {
     const amount = {
       done: 50,
       total: 100,
