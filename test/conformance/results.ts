@@ -77,12 +77,13 @@ const table = (title: string, rows: Summary['failed']): string[] =>
     ? []
     : [[`| ${title} | Reason |`, '| --- | --- |', ...rows.map((row) => `| ${cell(row.name)} | ${cell(row.reason)} |`)].join('\n')]
 
-const section = ({ version, from, date, passed, failed, skipped, notRun }: Summary): string => {
+const section = (summary: Summary): string => {
+  const { version, from, date, passed, failed, skipped, notRun } = summary
   const all = passed + failed.length + skipped.length + notRun
   const counts = `${date}: ${passed} of ${all} tests passed, ${failed.length} failed, ${skipped.length} were skipped, ${notRun} were not run.`
   return [
     `## Kubernetes ${version}${from ? `, after an upgrade from ${from}` : ''}`,
-    counts,
+    `${counts} [Result of each test](../../test/conformance/results/${nameOf(summary)}.jsonl).`,
     ...table('Failed', failed),
     ...table('Skipped', skipped),
   ].join('\n\n')
