@@ -15,6 +15,7 @@ import { issueLeaf, makeAuthority } from '../../src/pki/issue.js'
 import { agnhostImage } from '../../src/render/probe.js'
 import type { DrillReport } from '../../src/report/drill-report.js'
 import { clusters, ids, machine } from '../lab/clusters.js'
+import { expectProven } from '../lab/proven.js'
 import { tracesOf } from '../lab/traces.js'
 import { startWriter } from '../lab/writer.js'
 
@@ -230,18 +231,10 @@ describe('a control plane in another cluster', () => {
     const args = ['drill', guest, '--only', faults.join(','), '--out', join(cwd, 'drill'), '-o', 'json']
     const ended = await run(args, { limitMs: 500_000 })
     expect([0, 4], ended.err).toContain(ended.exit)
-    const { faults: drilled } = JSON.parse(ended.out) as DrillReport
-    expect(drilled.map((one) => one.id).sort()).toEqual([...faults, 'no-fault', 'quorum-lost'].sort())
-    for (const one of drilled) {
-      const said = `${one.id}: ${JSON.stringify(one.reasons)}`
-      expect([one.effectProof.proven, one.undoProof.proven, one.redundancy.back, one.safety.verdict], said).toEqual([
-        true,
-        true,
-        true,
-        'valid',
-      ])
-      if (faults.includes(one.id)) expect(one.victim.machines, one.id).toEqual([expect.stringMatching(/^m-[123]$/)])
-    }
+    const report = JSON.parse(ended.out) as DrillReport
+    expectProven(report, faults)
+    const drilled = report.faults.filter((one) => faults.includes(one.id))
+    for (const one of drilled) expect(one.victim.machines, one.id).toEqual([expect.stringMatching(/^m-[123]$/)])
     // Only the API server of the hosted cluster was killed. Those of the host cluster have run since its start, except on the machine that
     // lost power.
     const killed = drilled.find((one) => one.id === 'apiserver-kill')?.victim.machines[0]
