@@ -63,7 +63,7 @@ const pairs = (values['kubeadm one after another'] ?? []).map((ms, i) => ms / (v
 report(
   'From nothing to a cluster whose claims hold: 3 control planes, 2 balancers, 2 workers',
   [
-    figure('up', 's', { at: 'most', value: 18 }),
+    figure('up', 's', { at: 'most', value: 12 }),
     ...Object.keys(values)
       .filter((name) => name.startsWith('  ') && !name.includes('by hand'))
       .map((name) => figure(name, 's')),
