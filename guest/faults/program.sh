@@ -15,7 +15,7 @@ processes_ended() {
     ended="$ended${ended:+, }$p"
   done < processes
   now=$(pids "$program" "$namespace" | head -n 1)
-  echo "$program $ended ended; ${now:+$now runs now}${now:-none runs}"
+  echo "$program $ended ended; ${now:-none} runs${now:+ now}"
 }
 
 start_again() {

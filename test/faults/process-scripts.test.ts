@@ -43,15 +43,18 @@ const layOut = (script: string, more = {}): ((action: string) => Promise<string>
   }
 }
 
+/** A signal takes effect only when its process gets a processor. A drill also asks again. */
+const soon = (ask: () => Promise<string>) => expect.poll(ask, { timeout: 10_000 })
+
 it('freezes a program, proves that, and continues it', async () => {
   const pid = await start()
   const run = layOut('freeze-process')
   expect(await run('effect')).toBe('1 not started')
   expect(await run('inject')).toBe('0')
-  expect(await run('effect')).toBe(`0 ${program} ${pid} in state T`)
+  await soon(() => run('effect')).toBe(`0 ${program} ${pid} in state T`)
   expect(await run('undone')).toBe(`1 ${program} ${pid} is stopped`)
   expect(await run('undo')).toBe('0')
-  expect(await run('undone')).toBe(`0 ${program} ${pid} runs, state S`)
+  await soon(() => run('undone')).toBe(`0 ${program} ${pid} runs, state S`)
 })
 
 it('kills a program and waits for a new process', async () => {
@@ -59,10 +62,11 @@ it('kills a program and waits for a new process', async () => {
   const run = layOut('kill-process', { signal: 'KILL' })
   expect(await run('undone')).toBe(`0 ${program} runs as ${pid}`)
   expect(await run('inject')).toBe('0')
-  expect(await run('effect')).toBe(`0 ${program} ${pid} ended; none runs`)
+  await soon(() => run('effect')).toBe(`0 ${program} ${pid} ended; none runs`)
   expect(await run('undone')).toBe(`1 no new process of ${program} runs`)
   const next = await start()
   expect(await run('undone')).toBe(`0 ${program} runs as ${next}`)
+  expect(await run('effect')).toBe(`0 ${program} ${pid} ended; ${next} runs now`)
 })
 
 it('ignores a process that ends by itself before it is killed', async () => {
