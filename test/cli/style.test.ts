@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { age, duration } from '../../src/cli/duration.js'
+import { age, duration, durationRange } from '../../src/cli/duration.js'
 import { table } from '../../src/cli/output/table.js'
 import { sourceLine } from '../../src/cli/source-line.js'
 import { cutTo, palette, stripStyle, widthOf } from '../../src/cli/style.js'
@@ -39,6 +39,7 @@ describe('duration', () => {
     [0, '0 ms'],
     [12, '12 ms'],
     [999, '999 ms'],
+    [999.7, '1.0 s'],
     [1000, '1.0 s'],
     [19_900, '19.9 s'],
     [42_400, '42 s'],
@@ -46,6 +47,12 @@ describe('duration', () => {
     [250_000, '4 min 10 s'],
     [7_500_000, '2 h 5 min'],
   ])('%d ms is %s', (ms, text) => expect(duration(ms)).toBe(text))
+  it.each([
+    [1100, 1600, '1.1 to 1.6 s'],
+    [450, 1100, '450 ms to 1.1 s'],
+    [48_000, 62_000, '48 s to 1 min 2 s'],
+    [62_000, 130_000, '1 min 2 s to 2 min 10 s'],
+  ])('%d to %d ms is %s', (lowMs, highMs, text) => expect(durationRange(lowMs, highMs)).toBe(text))
   it.each([
     [5000, '5s'],
     [119_000, '119s'],

@@ -1,4 +1,4 @@
-import { duration } from '../duration.js'
+import { duration, durationRange } from '../duration.js'
 import { cutTo, padTo, widthOf } from '../style.js'
 import type { ApplyResult, BudgetRow } from '../verbs.js'
 import { brokenClaims, claimsLine } from './claims.js'
@@ -12,10 +12,7 @@ const gap = (row: BudgetRow): string => {
   if (!Number.isFinite(row.highMs)) return 'until repaired'
   if (row.lowMs === row.highMs) return duration(row.highMs)
   if (row.lowMs <= 0) return `up to ${duration(row.highMs)}`
-  const [low = '', unit] = duration(row.lowMs).split(' ')
-  return duration(row.highMs).endsWith(` ${unit}`)
-    ? `${low} to ${duration(row.highMs)}`
-    : `${duration(row.lowMs)} to ${duration(row.highMs)}`
+  return durationRange(row.lowMs, row.highMs)
 }
 
 /** Predicted outages from the timing profile, one failure per line. */
@@ -33,10 +30,11 @@ const stageLines = (result: ApplyResult, pen: Pen): string[] => {
   const { paint, glyphs } = pen
   const left = Math.max(...result.stages.map((stage) => widthOf(stage.title)))
   const longest = Math.max(1, ...result.stages.map((stage) => stage.ms))
-  const wide = Math.max(8, Math.min(30, pen.columns - left - 16))
+  const middle = Math.max(8, ...result.stages.map((stage) => duration(stage.ms).length))
+  const wide = Math.max(8, Math.min(30, pen.columns - left - middle - 8))
   return result.stages.map((stage) => {
     const length = Math.max(stage.ms > 0 ? 1 : 0, Math.round((stage.ms / longest) * wide))
-    return `  ${padTo(stage.title, left)}   ${duration(stage.ms).padStart(8)}  ${paint.cyan(glyphs.bar.full.repeat(length))}`
+    return `  ${padTo(stage.title, left)}   ${duration(stage.ms).padStart(middle)}  ${paint.cyan(glyphs.bar.full.repeat(length))}`
   })
 }
 
