@@ -8,7 +8,10 @@ export const digestOfFile = async (path: string, signal?: AbortSignal, algorithm
   const hash = createHash(algorithm)
   const { size } = await stat(path)
   if (size < 1 << 18) return hash.update(await readFile(path)).digest('hex')
-  for await (const chunk of createReadStream(path, { highWaterMark: 1 << 20, ...(signal ? { signal } : {}) })) hash.update(chunk as Buffer)
+  for await (const chunk of createReadStream(path, { highWaterMark: 1 << 20 })) {
+    signal?.throwIfAborted()
+    hash.update(chunk as Buffer)
+  }
   return hash.digest('hex')
 }
 
