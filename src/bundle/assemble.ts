@@ -45,14 +45,17 @@ export const assemble = async (kubernetesVersion: string, { source, labels }: Pr
   const unpack = (out: string, signal: AbortSignal, amount: Amount): Promise<void> =>
     withImageStore(out, pathOf, signal, async (add) => {
       let done = 0
+      // Before all inputs are there, the time left would be that of other steps.
+      const show = (): void => {
+        if (inputs.every(cache.find)) amount(done, images.length, 'images')
+      }
       const addWhenMade = async (label: string, each: AbortSignal): Promise<void> => {
         await cache.waitFor([label], each)
         await add((await readImage(cache.place(label))).archive, each)
         done++
-        // Before that, the time left would be that of other steps.
-        if (inputs.every(cache.find)) amount(done, images.length, 'images')
+        show()
       }
-      await together(signal, (each) => imageLabels.map((label) => addWhenMade(label, each)))
+      await together(signal, (each) => [cache.waitFor(inputs, each).then(show), ...imageLabels.map((label) => addWhenMade(label, each))])
     })
   const store = part('store', imageLabels, labelsOf(['containerd', 'ctr']), (out, signal) =>
     shownStep(emit, 'bundle/images', 'container images', (amount) => unpack(out, signal, amount), signal),
