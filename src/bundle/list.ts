@@ -1,4 +1,3 @@
-import { join } from 'node:path'
 import type { ReadyBundle, Source } from './bundle.js'
 import type { Cache } from './cache.js'
 import { canCompile } from './go-build.js'
@@ -25,7 +24,7 @@ const manifests = (cache: Cache) => {
   const read = new Map<string, Promise<ManifestEntry[]>>()
   return (label: string | undefined): Promise<ManifestEntry[]> => {
     if (!label || !cache.find(label)) return Promise.resolve([])
-    const known = read.get(label) ?? readManifest(join(cache.root, 'objects', label))
+    const known = read.get(label) ?? readManifest(cache.place(label))
     read.set(label, known)
     return known
   }

@@ -31,7 +31,10 @@ export const locatePrograms = async (source: Source, pins: Pins, dir: string): P
   if (source === 'releases') for (const pin of pins.releases) for (const name of pin.programs) labels.set(name, releaseLabel(pin))
   else {
     const go = await goVersion()
-    for (const pin of pins.modules) for (const { as } of pin.programs) labels.set(as, await moduleLabel(dir, pin, go))
+    for (const pin of pins.modules) {
+      const label = await moduleLabel(dir, pin, go)
+      for (const { as } of pin.programs) labels.set(as, label)
+    }
   }
   return { source, labels }
 }

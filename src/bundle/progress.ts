@@ -14,23 +14,21 @@ export const shownStep = async <T>(
   work: (amount: Amount) => Promise<T>,
   signal?: AbortSignal,
 ): Promise<T> => {
-  let startedMs = 0
-  let started = false
+  let startedMs: number | undefined
   try {
     const value = await work((done, total, unit, note) => {
-      if (!started) {
+      if (startedMs === undefined) {
         startedMs = performance.now()
         emit({ type: 'step.started', step: id, title })
       }
-      started = true
       emit({ type: 'step.progress', step: id, done, total, unit, ...(note ? { note } : {}) })
     })
-    if (started) emit({ type: 'step.done', step: id, title, ms: performance.now() - startedMs, changed: true })
+    if (startedMs !== undefined) emit({ type: 'step.done', step: id, title, ms: performance.now() - startedMs, changed: true })
     return value
   } catch (error) {
     if (signal?.aborted) throw error
     const why = error instanceof ProblemError ? error.problem : problem('build-failed', { module: title, output: String(error) })
-    if (started) emit({ type: 'step.failed', step: id, title, ms: performance.now() - startedMs, problem: why })
+    if (startedMs !== undefined) emit({ type: 'step.failed', step: id, title, ms: performance.now() - startedMs, problem: why })
     throw error
   }
 }
