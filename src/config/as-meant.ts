@@ -1,6 +1,6 @@
 import { type Document, isScalar } from 'yaml'
 import { z } from 'zod'
-import type { FieldPath } from './finding.js'
+import { prefixedVersions } from '../model/settings/kinds.js'
 import { wireSchema } from './v1alpha1.js'
 import { mapLeaves } from './walk.js'
 
@@ -12,10 +12,10 @@ const truthValues = new Map([
 const fixedValues = (schema: z.core.$ZodType): unknown[] =>
   schema instanceof z.ZodEnum ? schema.options : schema instanceof z.ZodLiteral ? [...schema.values] : []
 
-const fromText = (text: string, schema: z.core.$ZodType, path: FieldPath): unknown => {
+const fromText = (text: string, schema: z.core.$ZodType): unknown => {
   if (schema instanceof z.ZodNumber) return /^\d{1,15}$/.test(text) ? Number(text) : text
   if (schema instanceof z.ZodBoolean) return truthValues.get(text.toLowerCase()) ?? text
-  if (path.at(-1) === 'kubernetesVersion') return text.replace(/^V?(?=\d)/, 'v')
+  if (prefixedVersions.has(schema)) return text.replace(/^V?(?=\d)/, 'v')
   return fixedValues(schema).find((value) => String(value).toLowerCase() === text.toLowerCase()) ?? text
 }
 
@@ -25,8 +25,8 @@ const fromText = (text: string, schema: z.core.$ZodType, path: FieldPath): unkno
  */
 export const asMeant = (content: unknown, doc: Document): unknown =>
   mapLeaves(wireSchema, content, [], (value, schema, path) => {
-    if (typeof value === 'string') return fromText(value, schema, path)
+    if (typeof value === 'string') return fromText(value, schema)
     if (!(schema instanceof z.ZodString) || !['number', 'boolean'].includes(typeof value)) return value
     const node = doc.getIn(path, true)
-    return fromText((isScalar(node) ? node.source : undefined) ?? String(value), schema, path)
+    return fromText((isScalar(node) ? node.source : undefined) ?? String(value), schema)
   })

@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { balancerKinds, labSystems, roles, type TimingName, timingNames } from '../model/cluster.js'
-import { address, flags, port, text } from '../model/settings/kinds.js'
+import { address, flags, port, prefixedVersions, text } from '../model/settings/kinds.js'
 import { sections } from '../model/settings/sections.js'
 import { defaults } from './defaults.js'
 
@@ -129,7 +129,9 @@ const spec = z
       {
         default: defaults.kubernetesVersion,
       },
-    ).optional(),
+    )
+      .register(prefixedVersions)
+      .optional(),
     endpoint: z
       .strictObject({
         address: address('The virtual IP, or the address of your own balancer; absent = the endpoint has only a name.').optional(),

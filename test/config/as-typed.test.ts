@@ -38,6 +38,14 @@ describe('a cluster file as people type it', () => {
     expect(loaded(from, to).cluster).toEqual(cluster)
   })
 
+  it('adds a v to no other value with the name kubernetesVersion', () => {
+    const own = 'zone: a, labels: { kubernetesVersion: 1.37.3 }, kubelet: { config: { kubernetesVersion: 1.37.3 } }'
+    expect(loaded('zone: a', own).cluster.machines[0]).toMatchObject({
+      labels: { kubernetesVersion: '1.37.3' },
+      kubelet: { config: { kubernetesVersion: '1.37.3' } },
+    })
+  })
+
   it('keeps the spelling of numbers and truth values in flags and names', () => {
     const flags = '{ a: 8589934592, b: 0640, c: 1.10, d: false, e: 1e3, f: 9007199254740993 }'
     expect(loaded('{ event-ttl: 2h }', flags).cluster.extraArgs.apiServer).toEqual({

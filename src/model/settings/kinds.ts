@@ -3,6 +3,9 @@ import { z } from 'zod'
 /** Values that name a file on the operator's computer. The loader makes their paths absolute and reports those that it cannot read. */
 export const localPaths = z.registry<{ holds: 'text' | 'secret' | 'files' }>()
 
+/** Values that are a version with a leading v. The loader adds a missing one. */
+export const prefixedVersions = z.registry()
+
 export const text = (description: string, more: Record<string, unknown> = {}): z.ZodString =>
   z
     .string()
