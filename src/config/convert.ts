@@ -13,7 +13,7 @@ import {
 } from '../model/cluster.js'
 import { type Section, type Settings, sections } from '../model/settings/sections.js'
 import { defaults } from './defaults.js'
-import { localFilesIn, pathIn, readOrEmpty } from './local-files.js'
+import { type LocalFile, readOrEmpty } from './local-files.js'
 import type { Wire, WireMachine, WireSsh } from './v1alpha1.js'
 
 /**
@@ -63,31 +63,13 @@ export const machineSubnetOf = (addresses: readonly string[]): string => {
   return most === undefined ? '0.0.0.0/0' : `${formatAddress(most[0] * 256)}/24`
 }
 
-const sshOf = (all: WireSsh | undefined, own: WireSsh | undefined, file: string): SshAccess | undefined => {
-  if (!all && !own) return undefined
-  const user = own?.user ?? all?.user
-  const port = own?.port ?? all?.port
-  const identityFile = own?.identityFile ?? all?.identityFile
-  const knownHostsFile = own?.knownHostsFile ?? all?.knownHostsFile
-  return {
-    ...(own?.address === undefined ? {} : { address: own.address }),
-    ...(user === undefined ? {} : { user }),
-    ...(port === undefined ? {} : { port }),
-    ...(identityFile === undefined ? {} : { identityFile: pathIn(file, identityFile) }),
-    ...(knownHostsFile === undefined ? {} : { knownHostsFile: pathIn(file, knownHostsFile) }),
-  }
-}
-
-const machineOf = (wire: WireMachine, all: WireSsh | undefined, file: string): MachineSpec => {
-  const ssh = sshOf(all, wire.ssh, file)
-  return {
-    name: wire.name,
-    address: wire.address,
-    ...settingsIn('machine', wire),
-    roles: [...wire.roles],
-    ...(ssh ? { ssh } : {}),
-  }
-}
+const machineOf = (wire: WireMachine, all: WireSsh | undefined): MachineSpec => ({
+  name: wire.name,
+  address: wire.address,
+  ...settingsIn('machine', wire),
+  roles: [...wire.roles],
+  ...(all || wire.ssh ? { ssh: { ...all, ...wire.ssh } as SshAccess } : {}),
+})
 
 /** If some etcd members run on separate machines, those on control planes run in the same way, so that every API server uses all of them. */
 export const withEtcdServices = (machines: MachineSpec[]): MachineSpec[] =>
@@ -95,13 +77,10 @@ export const withEtcdServices = (machines: MachineSpec[]): MachineSpec[] =>
     ? machines.map((machine) => (hasEtcdPod(machine) ? { ...machine, etcdService: true } : machine))
     : machines
 
-const pluginOf = (plugin: NonNullable<Wire['spec']['network']>['plugin'], file: string): NetworkPlugin => {
-  if (typeof plugin === 'object') {
-    const path = pathIn(file, plugin.manifest)
-    return { kind: 'manifest', path, text: readOrEmpty(path) }
-  }
-  return { kind: plugin ?? defaults.plugin }
-}
+const pluginOf = (plugin: NonNullable<Wire['spec']['network']>['plugin']): NetworkPlugin =>
+  typeof plugin === 'object'
+    ? { kind: 'manifest', path: plugin.manifest, text: readOrEmpty(plugin.manifest) }
+    : { kind: plugin ?? defaults.plugin }
 
 const extraArgsOf = ({
   apiServer,
@@ -113,16 +92,8 @@ const extraArgsOf = ({
   ...(scheduler ? { scheduler } : {}),
 })
 
-const externalOf = (external: NonNullable<NonNullable<Wire['spec']['etcd']>['external']>, file: string): ExternalEtcd => ({
-  endpoints: [...external.endpoints],
-  caFile: pathIn(file, external.caFile),
-  certFile: pathIn(file, external.certFile),
-  keyFile: pathIn(file, external.keyFile),
-  ...(external.prefix === undefined ? {} : { prefix: external.prefix }),
-})
-
-const textsOf = (wire: Wire): Record<string, string> =>
-  Object.fromEntries(localFilesIn(wire).flatMap(({ path, holds }) => (holds === 'text' ? [[path, readOrEmpty(path)]] : [])))
+const textsOf = (files: readonly LocalFile[]): Record<string, string> =>
+  Object.fromEntries(files.flatMap(({ path, holds }) => (holds === 'text' ? [[path, readOrEmpty(path)]] : [])))
 
 const serviceOf = (service: NonNullable<NonNullable<NonNullable<Wire['spec']['controlPlane']>['hosted']>['service']>): Hosted['service'] =>
   service.type === 'LoadBalancer'
@@ -137,8 +108,8 @@ export const hostedOf = (wire: Wire, host: Cluster, hostFile: string): Hosted =>
   service: serviceOf(wire.spec.controlPlane?.hosted?.service ?? {}),
 })
 
-/** Fills in all defaults and makes paths absolute. Those of settings must be absolute already. All later stages use the result. Never throws. */
-export const convert = (wire: Wire, file: string): Cluster => {
+/** Fills in all defaults. Takes the result of `withAbsolutePaths`. All later stages use the result. Never throws. */
+export const convert = (wire: Wire, files: readonly LocalFile[]): Cluster => {
   const { spec } = wire
   const external = spec.etcd?.external
   const { endpoint, virtualRouterId } = endpointOf(wire)
@@ -157,11 +128,11 @@ export const convert = (wire: Wire, file: string): Cluster => {
         Object.values(spec.network?.zoneSubnets ?? {})[0] ??
         machineSubnetOf(spec.machines.map((m) => m.address)),
       dnsDomain: spec.network?.dnsDomain ?? defaults.dnsDomain,
-      plugin: pluginOf(spec.network?.plugin, file),
+      plugin: pluginOf(spec.network?.plugin),
       ...settingsIn('network', spec.network),
     },
     virtualRouterId,
-    etcd: { ...(external ? { external: externalOf(external, file) } : {}), ...settingsIn('etcd', spec.etcd) },
+    etcd: { ...(external ? { external: external as ExternalEtcd } : {}), ...settingsIn('etcd', spec.etcd) },
     dns: { replicas: spec.dns?.replicas ?? defaults.dnsReplicas, ...settingsIn('dns', spec.dns) },
     ...settingsIn('spec', spec),
     ...(spec.backup
@@ -171,16 +142,16 @@ export const convert = (wire: Wire, file: string): Cluster => {
             everyHours: spec.backup.everyHours ?? defaults.backupHours,
             keep: spec.backup.keep ?? defaults.backupsKept,
             recipients: [...spec.backup.recipients],
-            ...(spec.backup.credentialsFile === undefined ? {} : { credentialsFile: pathIn(file, spec.backup.credentialsFile) }),
+            ...(spec.backup.credentialsFile === undefined ? {} : { credentialsFile: spec.backup.credentialsFile }),
           },
         }
       : {}),
     ...(spec.controlPlane?.extraArgs ? { extraArgs: extraArgsOf(spec.controlPlane.extraArgs) } : {}),
     // The default is not recorded, so that earlier versions of quorate still read the record.
     ...(spec.lab?.os && spec.lab.os !== defaults.labSystem ? { lab: { os: spec.lab.os } } : {}),
-    machines: withEtcdServices(spec.machines.map((m) => machineOf(m, spec.ssh, file))),
+    machines: withEtcdServices(spec.machines.map((m) => machineOf(m, spec.ssh))),
     ...unlessEmpty('controlPlane', settingsIn('controlPlane', spec.controlPlane)),
-    ...unlessEmpty('localFiles', textsOf(wire)),
+    ...unlessEmpty('localFiles', textsOf(files)),
   }
 }
 

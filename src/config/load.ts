@@ -9,7 +9,7 @@ import { convert, hostedOf } from './convert.js'
 import { type Finding, wrong } from './finding.js'
 import { withPresentValues } from './former-values.js'
 import { type FindHost, findInDns, type KnownHosts, loadFindingHosts, noHosts, withAddresses, withHostNames } from './host-addresses.js'
-import { pathIn, withAbsolutePaths } from './local-files.js'
+import { withAbsolutePaths } from './local-files.js'
 import { leftoverIn } from './pasted-text.js'
 import { inOrder, locator, positionAt } from './positions.js'
 import { readShape } from './shape.js'
@@ -53,10 +53,9 @@ const syntaxProblems = (doc: Document, at: (offset: number) => Position): Proble
 }
 
 /** Reads the cluster of the host file of a hosted control plane. Checking the host file reports its own errors. */
-const readHost = (wire: Wire, file: string, known: KnownHosts): { hosted?: Hosted; findings: Finding[] } => {
-  const named = wire.spec.controlPlane?.hosted?.cluster
-  if (named === undefined) return { findings: [] }
-  const hostFile = pathIn(file, named)
+const readHost = (wire: Wire, known: KnownHosts): { hosted?: Hosted; findings: Finding[] } => {
+  const hostFile = wire.spec.controlPlane?.hosted?.cluster
+  if (hostFile === undefined) return { findings: [] }
   const unusable = (reason: string) => ({
     findings: [wrong('host-cluster-file-invalid', ['spec', 'controlPlane', 'hosted', 'cluster'], { file: hostFile, reason })],
   })
@@ -100,12 +99,13 @@ const loadText = (text: string, file: string, asHost: boolean, known: KnownHosts
   const present = withPresentValues(asMeant(content, doc))
   const shape = readShape(present.content)
   if (!shape.wire) return { problems: inOrder(shape.findings.map(locate)) }
-  const { wire, findings: unresolved } = withAddresses(withAbsolutePaths(shape.wire, file), known)
+  const { wire: written, files } = withAbsolutePaths(shape.wire, file)
+  const { wire, findings: unresolved } = withAddresses(written, known)
   if (unresolved.length > 0) return { problems: inOrder(unresolved.map(locate)) }
   if (asHost && wire.spec.controlPlane?.hosted) return { problems: [problem('host-cluster-is-hosted', { file })] }
-  const { hosted, findings: ofHost } = readHost(wire, file, known)
-  const cluster: Cluster = { ...withHostNames(convert(wire, file), shape.wire), ...(hosted ? { hosted } : {}) }
-  const problems = inOrder([...present.findings, ...ofHost, ...validate(cluster, wire)].map(locate))
+  const { hosted, findings: ofHost } = readHost(wire, known)
+  const cluster: Cluster = { ...withHostNames(convert(wire, files), written), ...(hosted ? { hosted } : {}) }
+  const problems = inOrder([...present.findings, ...ofHost, ...validate({ cluster, wire, files })].map(locate))
   return problems.some((p) => p.severity === 'error') ? { problems } : { cluster, problems, locate }
 }
 

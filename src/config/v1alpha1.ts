@@ -1,6 +1,6 @@
 import { z } from 'zod'
 import { balancerKinds, labSystems, roles, type TimingName, timingNames } from '../model/cluster.js'
-import { address, flags, port, prefixedVersions, text } from '../model/settings/kinds.js'
+import { address, flags, localPath, port, prefixedVersions, text } from '../model/settings/kinds.js'
 import { sections } from '../model/settings/sections.js'
 import { defaults } from './defaults.js'
 
@@ -12,8 +12,8 @@ const ssh = (description: string) =>
     .strictObject({
       user: text('User for the login: root, or a user with passwordless sudo; absent = as for the command ssh.').optional(),
       port: port('Port of the SSH server; absent = as for the command ssh.').optional(),
-      identityFile: text('Private key file, relative to this file; absent = the keys of ssh_config and the agent.').optional(),
-      knownHostsFile: text('File with trusted host keys, relative to this file; absent = your known_hosts.').optional(),
+      identityFile: localPath('Private key file, relative to this file; absent = the keys of ssh_config and the agent.').optional(),
+      knownHostsFile: localPath('File with trusted host keys, relative to this file; absent = your known_hosts.').optional(),
     })
     .meta({ description })
 
@@ -53,7 +53,7 @@ const network = z
       .union([
         z.enum(['routed', 'none']),
         z
-          .strictObject({ manifest: text('Manifest file of a network plugin, relative to this file. quorate applies it unchanged.') })
+          .strictObject({ manifest: localPath('Manifest file of a network plugin, relative to this file. quorate applies it unchanged.') })
           .meta({ description: 'Your own network plugin.' }),
       ])
       .meta({
@@ -68,16 +68,16 @@ const network = z
 const externalEtcd = z
   .strictObject({
     endpoints: z.array(text('Client address, https://HOST:2379.')).min(1).meta({ description: 'Client addresses of all members.' }),
-    caFile: text('CA certificate of etcd, relative to this file.'),
-    certFile: text('Client certificate, relative to this file.'),
-    keyFile: text('Key of the client certificate, relative to this file.'),
+    caFile: localPath('CA certificate of etcd, relative to this file.'),
+    certFile: localPath('Client certificate, relative to this file.'),
+    keyFile: localPath('Key of the client certificate, relative to this file.'),
     prefix: text('Key prefix of this cluster, so that several clusters can share one etcd.').optional(),
   })
   .meta({ description: 'An etcd cluster that you operate. Then no machine has the role etcd.' })
 
 const hosted = z
   .strictObject({
-    cluster: text('File of the cluster whose nodes run the control plane, relative to this file.'),
+    cluster: localPath('File of the cluster whose nodes run the control plane, relative to this file.'),
     replicas: z
       .int()
       .min(1)
@@ -187,7 +187,7 @@ const spec = z
             description:
               'Folder on every control plane, best a network mount, or s3://BUCKET/FOLDER. quorate creates neither folders nor buckets.',
           }),
-        credentialsFile: text(
+        credentialsFile: localPath(
           'For s3://: file on this computer in the format of ~/.aws/credentials, with the section default and mode 0600. It can also set region, endpoint_url and ca_bundle.',
         ).optional(),
         everyHours: z.int().min(1).max(168).meta({ description: 'Hours between two backups.', default: defaults.backupHours }).optional(),

@@ -1,4 +1,3 @@
-import type { Cluster } from '../model/cluster.js'
 import type { Finding } from './finding.js'
 import { addonCharts, addonManifests } from './rules/addons.js'
 import { machineAddresses, uniqueAddresses } from './rules/addresses.js'
@@ -27,13 +26,12 @@ import { labelsAndTaints, placeForMetallb } from './rules/labels.js'
 import { etcdNotMixed, oddMembers, oneEtcd, redundancy, rolesOnce, someControlPlane, someEtcd, stackedComplete } from './rules/members.js'
 import { clusterName, machineNames, uniqueNames, zoneNames } from './rules/names.js'
 import { addressPools, dnsReplicas } from './rules/pools.js'
-import type { Rule } from './rules/rule.js'
+import type { Rule, Subject } from './rules/rule.js'
 import { hardenedProfile } from './rules/security.js'
 import { disjointSubnets, dnsDomain, podBlocks, serviceSubnetSize, subnetTexts } from './rules/subnets.js'
 import { knownVersion } from './rules/version.js'
 import { machinesInZoneSubnets, partsCrossRouters, zoneSubnetTexts } from './rules/zone-subnets.js'
 import { kindsSpread, membersSpread, severalZones, zonesComplete } from './rules/zones.js'
-import type { Wire } from './v1alpha1.js'
 
 const rules: readonly Rule[] = [
   ...[clusterName, machineNames, zoneNames, uniqueNames],
@@ -65,5 +63,5 @@ const rules: readonly Rule[] = [
   knownVersion,
 ]
 
-/** Checks rules across fields. All fields must be valid. `wire` is the file as written, `cluster` the file with defaults. */
-export const validate = (cluster: Cluster, wire: Wire): Finding[] => rules.flatMap((rule) => rule({ cluster, wire }))
+/** Checks rules across fields. All fields must be valid. */
+export const validate = (subject: Subject): Finding[] => rules.flatMap((rule) => rule(subject))

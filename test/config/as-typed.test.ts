@@ -46,6 +46,25 @@ describe('a cluster file as people type it', () => {
     })
   })
 
+  it('resolves paths relative to the file, and takes SSH settings of a machine before the common ones', () => {
+    const text = file
+      .replace('  machines:', '  ssh: { user: ops, identityFile: keys/all, knownHostsFile: hosts }\n  machines:')
+      .replace('zone: a', 'zone: a, ssh: { identityFile: ../own }')
+    const { cluster, problems } = loadCluster(text, '/absent/prod/cluster.yaml')
+    expect(cluster.machines[0].ssh).toEqual({ user: 'ops', identityFile: '/absent/own', knownHostsFile: '/absent/prod/hosts' })
+    expect(problems.flatMap(({ data }) => data.path ?? [])).toEqual(['/absent/prod/hosts', '/absent/own'])
+  })
+
+  it('only warns of the missing password of a login, but not of a value of a chart with the name password', () => {
+    const severities = (setting) =>
+      loaded('  machines:', `  ${setting}\n  machines:`).problems.flatMap(({ code, severity }) => (code === 'Q1802' ? [severity] : []))
+    const password = 'password: { file: absent }'
+    expect(severities(`registries: { registry.example: { username: a, ${password} } }`)).toEqual(['warning'])
+    expect(severities(`addons: { charts: [{ name: a, chart: oci://registry.example/a, secretValues: { ${password} } }] }`)).toEqual([
+      'error',
+    ])
+  })
+
   it('keeps the spelling of numbers and truth values in flags and names', () => {
     const flags = '{ a: 8589934592, b: 0640, c: 1.10, d: false, e: 1e3, f: 9007199254740993 }'
     expect(loaded('{ event-ttl: 2h }', flags).cluster.extraArgs.apiServer).toEqual({

@@ -3,7 +3,6 @@ import { sectionIn } from '../../base/ini.js'
 import { reasonOf } from '../../base/reason.js'
 import type { FieldPath, Finding } from '../finding.js'
 import { doubtful, pathText, wrong } from '../finding.js'
-import { localFilesIn } from '../local-files.js'
 import { manifestObjects } from '../manifest.js'
 import { machinePath, type Rule } from './rule.js'
 
@@ -19,25 +18,26 @@ export const fileFault = (path: string): string | undefined => {
   }
 }
 
-const named = (field: FieldPath, path: string, holds?: RegExp): Finding[] => {
-  const reason = fileFault(path) ?? (holds && !holds.test(readFileSync(path, 'latin1')) ? 'it is not in PEM format' : undefined)
-  // A password is read only when a change needs it, so that operators without it can run other commands.
-  const report = field.slice(-2).join('.') === 'password.file' ? doubtful : wrong
+const named = (field: FieldPath, path: string, { pem, report = wrong }: { pem?: RegExp; report?: typeof wrong } = {}): Finding[] => {
+  const reason = fileFault(path) ?? (pem && !pem.test(readFileSync(path, 'latin1')) ? 'it is not in PEM format' : undefined)
   return reason ? [report('unreadable-referenced-file', field, { field: pathText(field), path, reason })] : []
 }
 
 /** The files that settings name. */
-export const settingFiles: Rule = ({ wire }) =>
-  localFilesIn(wire).flatMap(({ field, path, holds }) => (holds === 'files' && existsSync(`${path}/.`) ? [] : named(field, path)))
+export const settingFiles: Rule = ({ files }) =>
+  files.flatMap(({ field, path, holds }) => {
+    if (holds === 'unchecked' || (holds === 'files' && existsSync(`${path}/.`))) return []
+    return named(field, path, { report: holds === 'password' ? doubtful : wrong })
+  })
 
 export const etcdFiles: Rule = ({ cluster }) => {
   const { external } = cluster.etcd
   if (!external) return []
   const at = (field: string): FieldPath => ['spec', 'etcd', 'external', field]
   return [
-    ...named(at('caFile'), external.caFile, /-----BEGIN CERTIFICATE-----/),
-    ...named(at('certFile'), external.certFile, /-----BEGIN CERTIFICATE-----/),
-    ...named(at('keyFile'), external.keyFile, /-----BEGIN [A-Z ]*PRIVATE KEY-----/),
+    ...named(at('caFile'), external.caFile, { pem: /-----BEGIN CERTIFICATE-----/ }),
+    ...named(at('certFile'), external.certFile, { pem: /-----BEGIN CERTIFICATE-----/ }),
+    ...named(at('keyFile'), external.keyFile, { pem: /-----BEGIN [A-Z ]*PRIVATE KEY-----/ }),
   ]
 }
 

@@ -1,11 +1,13 @@
 import type { Cluster } from '../../model/cluster.js'
 import type { FieldPath, Finding } from '../finding.js'
+import type { LocalFile } from '../local-files.js'
 import type { Wire } from '../v1alpha1.js'
 
-/** Input of a rule: the cluster with all defaults, and the file as written. */
+/** Input of a rule: the cluster with all defaults, the file as written but with absolute paths, and the files that it names. */
 export interface Subject {
   cluster: Cluster
   wire: Wire
+  files: readonly LocalFile[]
 }
 
 /** One rule across fields. Ignores values that another rule reports as invalid, so that one mistake is reported once. */

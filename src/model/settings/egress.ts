@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { localFile, port, secret, text } from './kinds.js'
+import { localFile, password, port, text } from './kinds.js'
 
 /** The key of `registries` whose mirrors and authorities apply to all others. */
 export const anyRegistry = '*'
@@ -13,7 +13,7 @@ const registry = z.strictObject({
   caFile: localFile('Certificate authorities in PEM format that are trusted for this host, besides those of the machine.').optional(),
   plainHttp: z.boolean().meta({ description: 'This host has no TLS.', default: false }).optional(),
   username: text('Login for this host. Every pod can use the images that it can read.').optional(),
-  password: secret('Password or token of the login.').optional(),
+  password: password('Password or token of the login.').optional(),
 })
 
 export type Registry = z.infer<typeof registry>
@@ -49,7 +49,7 @@ export const egressSettings = {
     .strictObject({
       url: text('The proxy for HTTP and HTTPS, such as http://proxy.example.com:3128.'),
       username: text('Login at the proxy.').optional(),
-      password: secret('Password of the login.').optional(),
+      password: password('Password of the login.').optional(),
       noProxy: z
         .array(text('A host, a .domain, an address or a CIDR.').regex(/^(\*\.)?[\w.:/-]+$/, 'one host, .domain, address or CIDR'))
         .meta({ description: 'Reached without the proxy, besides everything that belongs to the cluster.' })

@@ -1,7 +1,9 @@
 import { z } from 'zod'
 
+export type PathKind = 'text' | 'secret' | 'password' | 'files' | 'unchecked'
+
 /** Values that name a file on the operator's computer. The loader makes their paths absolute and reports those that it cannot read. */
-export const localPaths = z.registry<{ holds: 'text' | 'secret' | 'files' }>()
+export const localPaths = z.registry<{ holds: PathKind }>()
 
 /** Values that are a version with a leading v. The loader adds a missing one. */
 export const prefixedVersions = z.registry()
@@ -42,12 +44,21 @@ export const secretFile = (description: string): z.ZodString => text(description
 /** An archive or a folder. Its content is not recorded. */
 export const localFileOrFolder = (description: string): z.ZodString => text(description).register(localPaths, { holds: 'files' })
 
-const secretSource = z.union([
-  z.strictObject({ env: text('Name of an environment variable that holds it.') }),
-  z.strictObject({ file: secretFile('File that holds it, relative to this file.') }),
-])
+/** A file that a rule of its own checks. The loader only makes its path absolute. */
+export const localPath = (description: string): z.ZodString => text(description).register(localPaths, { holds: 'unchecked' })
 
-export type SecretSource = z.infer<typeof secretSource>
+export type SecretSource = { env: string } | { file: string }
 
-/** Where a password or token comes from. `readSecret` of config/secret.ts returns it. */
-export const secret = (description: string): typeof secretSource => secretSource.meta({ description })
+const secretSource = (description: string, holds: PathKind): z.ZodType<SecretSource> =>
+  z
+    .union([
+      z.strictObject({ env: text('Name of an environment variable that holds it.') }),
+      z.strictObject({ file: text('File that holds it, relative to this file.').register(localPaths, { holds }) }),
+    ])
+    .meta({ description })
+
+/** Where a secret value comes from. `readSecret` of config/secret.ts returns it. */
+export const secret = (description: string): z.ZodType<SecretSource> => secretSource(description, 'secret')
+
+/** A secret that is read only when a change needs it. A missing file is a warning, so that operators without it can run other commands. */
+export const password = (description: string): z.ZodType<SecretSource> => secretSource(description, 'password')
