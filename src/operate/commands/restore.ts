@@ -14,8 +14,7 @@ import { change } from '../change/path.js'
 import type { ApplyOptions } from '../options.js'
 import { outcomeOfApply } from '../reconcile/applying.js'
 import { examineSavedEncryption, takeSavedKeys } from '../reconcile/encryption/restore.js'
-import { examineAddresses } from '../reconcile/free-addresses.js'
-import { examineNewHosts } from '../reconcile/inspect-hosts.js'
+import { runExaminations } from '../reconcile/examinations.js'
 import { type ApplyResult, reconcile } from '../reconcile/reconcile.js'
 import { takeSecretFiles } from '../reconcile/restored-files.js'
 import { silentHosts } from '../reconcile/silent-hosts.js'
@@ -66,8 +65,7 @@ export const restore = async (backup: OpenBackup, confirmed: string | undefined,
     intent: { kind: 'restore', confirmation: { typed: confirmed } },
     takeKeys: () => takeKeys(target, contents),
     examine: async (context) => [
-      ...(await examineNewHosts(context)),
-      ...(await examineAddresses(context)),
+      ...(await runExaminations(['newHosts', 'addresses'], context)),
       ...(await examineSavedEncryption(context, contents)),
     ],
     run,

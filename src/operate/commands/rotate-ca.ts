@@ -26,7 +26,7 @@ import { sumOfClients } from '../change/measured-change.js'
 import { change } from '../change/path.js'
 import type { ApplyOptions, VerbOptions } from '../options.js'
 import { proposalToApply } from '../reconcile/applying.js'
-import { examineEncryption } from '../reconcile/encryption/refusals.js'
+import { runExaminations } from '../reconcile/examinations.js'
 import { type ApplyResult, reconcile } from '../reconcile/reconcile.js'
 import { readApplied, readIntended } from '../state/applied.js'
 import { type TokensInUse, tokensSignedBy } from './service-account-tokens.js'
@@ -200,7 +200,7 @@ export const rotateAuthorities = async (
     {
       ...proposal,
       verb: 'certs rotate-ca',
-      examine: async (context) => [...(await examine(context)), ...(await examineEncryption(context))],
+      examine: async (context) => [...(await examine(context)), ...(await runExaminations(['encryption'], context))],
       run,
       outcomeOf: (done) => done,
     },

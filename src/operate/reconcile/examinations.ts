@@ -1,0 +1,42 @@
+import type { Problem } from '../../model/problem.js'
+import type { Context } from '../change/context.js'
+import type { PlanOptions } from '../options.js'
+import { askPrograms } from './ask-programs.js'
+import { examineVersionChange } from './change-version.js'
+import { examineEncryption } from './encryption/refusals.js'
+import { examineAddresses } from './free-addresses.js'
+import { examineHostedFiles } from './hosted-files.js'
+import { examineNewHosts } from './inspect-hosts.js'
+import { examineLowerQuota } from './lower-quota.js'
+import { examinePullPasswords } from './pull-passwords.js'
+import { examineNames } from './removed-names.js'
+
+/** Returns reasons against applying the file, and changes nothing. Unlike a guard, it may ask machines and programs. */
+type Examination = (context: Context<PlanOptions>, dataLost: readonly string[]) => Problem[] | Promise<Problem[]>
+
+const examinations = {
+  programs: askPrograms,
+  lowerQuota: examineLowerQuota,
+  hostedFiles: ({ target, baseline }) => examineHostedFiles(target.cluster, baseline.files[0]),
+  versionChange: examineVersionChange,
+  newHosts: examineNewHosts,
+  addresses: examineAddresses,
+  names: examineNames,
+  pullPasswords: ({ target, baseline }, dataLost) => examinePullPasswords(target.cluster, baseline.files[0], dataLost, target.fleet.isLab),
+  encryption: examineEncryption,
+} satisfies Record<string, Examination>
+
+export type ExaminationName = keyof typeof examinations
+
+export const allExaminations = Object.keys(examinations) as readonly ExaminationName[]
+
+/** Runs examinations one after another, and returns all their refusals. `dataLost`: machines whose etcd data is permanently lost. */
+export const runExaminations = async (
+  names: readonly ExaminationName[],
+  context: Context<PlanOptions>,
+  dataLost: readonly string[] = [],
+): Promise<Problem[]> => {
+  const refusals: Problem[] = []
+  for (const name of names) refusals.push(...(await examinations[name](context, dataLost)))
+  return refusals
+}

@@ -1,0 +1,14 @@
+import { expect, it } from 'vitest'
+import { allExaminations, runExaminations } from '../../src/operate/reconcile/examinations.js'
+import { stacked } from '../render/clusters.js'
+
+it('runs only the examinations that a command selects', async () => {
+  const running = stacked()
+  const cluster = stacked({ registries: { 'registry.example': { username: 'a', password: { file: '/absent/password' } } } })
+  const context = { target: { cluster, fleet: { isLab: false } }, baseline: { files: [{ ...running, registries: cluster.registries }] } }
+  const lost = ['cp-1']
+  expect(allExaminations).toContain('pullPasswords')
+  expect(await runExaminations(['hostedFiles', 'pullPasswords'], context, lost)).toMatchObject([{ data: { source: '/absent/password' } }])
+  expect(await runExaminations(['pullPasswords'], context)).toEqual([])
+  expect(await runExaminations(['hostedFiles'], context, lost)).toEqual([])
+})
