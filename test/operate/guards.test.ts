@@ -193,6 +193,12 @@ describe('a blocked step', () => {
     expect(refusedWith(reboot('w-1'), fails('endpoint/answers'))).toEqual(['etcd-quorum-missing cp-2'])
   })
 
+  it('prevents even a repair if the file drops a key that stored data needs', () => {
+    const plan = planWith({ ...blocked, problem: problem('encryption-change-unsafe', {}, { machine: 'cp-2' }) })
+    for (const checks of [[fails('endpoint/answers')], [serves, fails('control-plane/ready', 'cp-2')]])
+      expect(refused(baselineOf(apply, { checks }), plan)).toEqual(['encryption-change-unsafe cp-2'])
+  })
+
   it('does not prevent the repair of the cluster or of its machine', () => {
     expect(refusedWith(apply, fails('endpoint/answers'))).toEqual([])
     expect(refusedWith(apply, serves, fails('control-plane/ready', 'cp-2'))).toEqual([])

@@ -1,6 +1,7 @@
 import { causesOf } from '../../../check/causes.js'
 import { allSteps, type Plan } from '../../../model/plan.js'
 import { type Problem, problem } from '../../../model/problem.js'
+import { problemCodes } from '../../../model/problem-codes.js'
 import type { Permissions } from '../../options.js'
 import { type Baseline, failuresOf, impairedOf } from '../baseline.js'
 import { lostWithout } from '../functions.js'
@@ -39,17 +40,20 @@ export const lostFunctions = (baseline: Baseline): Problem[] => {
   })
 }
 
+/** The steps before such a blocked step would already do harm: they replace the copies of the keys that backups need. */
+const isHarmful = ({ code }: Problem): boolean => code === problemCodes['encryption-change-unsafe']
+
 /**
  * A step that cannot run would stop the change in the middle. If the file is applied to a cluster or a machine that does not serve, the change
- * may be its repair: then only the step itself stops.
+ * may be its repair: then only the step itself stops, unless the file is harmful.
  */
 export const blockedSteps = (baseline: Baseline, plan: Plan): Problem[] => {
   const repairs = baseline.intent.kind === 'apply'
   const serves = baseline.checks.some(({ id, verdict }) => id === 'endpoint/answers' && verdict === 'True')
-  if (repairs && !serves) return []
   const impaired = repairs ? impairedOf(baseline).filter((name) => baseline.cluster.machines.some((machine) => machine.name === name)) : []
+  const mayRepair = (machine: string): boolean => (repairs && !serves) || impaired.includes(machine)
   return allSteps(plan).flatMap(({ problem, machine = '', unobserved }) =>
-    problem && !unobserved && !impaired.includes(machine) ? [problem] : [],
+    problem && !unobserved && (isHarmful(problem) || !mayRepair(machine)) ? [problem] : [],
   )
 }
 
