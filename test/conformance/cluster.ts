@@ -27,7 +27,7 @@ export interface TestCluster {
  */
 export const startCluster = async (
   { dir, images, bundle }: Pick<Suite, 'dir' | 'images' | 'bundle'>,
-  { version, from }: Tested,
+  { version, from, hardened }: Tested,
   signal: AbortSignal,
 ): Promise<TestCluster> => {
   process.env.QUORATE_STATE = join(dir, 'state')
@@ -35,10 +35,8 @@ export const startCluster = async (
   const file = join(dir, 'cluster.yaml')
   const remove = async () => void (await runProcess([...quorate, 'down', file], { timeoutMs: 120_000 }))
   const text = await readFile(packageFile('examples/stacked.yaml'), 'utf8')
-  await writeFile(
-    file,
-    text.replace(/name: stacked$/m, `name: ${name}`).replace(/kubernetesVersion: .*/, `kubernetesVersion: ${from ?? version}`),
-  )
+  const fields = `kubernetesVersion: ${from ?? version}${hardened ? '\n  security: { profile: hardened }' : ''}`
+  await writeFile(file, text.replace(/name: stacked$/m, `name: ${name}`).replace(/kubernetesVersion: .*/, fields))
   await remove()
   try {
     await runProcess([...quorate, 'up', file], { timeoutMs: 600_000, signal })

@@ -9,7 +9,7 @@ import { startCluster } from './cluster.js'
 import { linesOf, nameOf, page, type Result, readResults, type Summary, summarise, type Tested } from './results.js'
 import { prepare, type Suite } from './suite.js'
 
-// Runs Kubernetes' conformance tests. Called by scripts/test conformance [VERSION...] [after-upgrade] [FOCUS].
+// Runs Kubernetes' conformance tests. Called by scripts/test conformance [VERSION...] [after-upgrade] [hardened] [FOCUS].
 
 /** In the repository, so that another computer continues with the tests that have not passed. */
 const saved = packageFile('test/conformance/results')
@@ -107,12 +107,13 @@ const test = async (tested: Tested, focus: string | undefined): Promise<boolean>
 
 const words = process.argv.slice(2)
 const afterUpgrade = words.includes('after-upgrade')
+const profile = words.includes('hardened') ? { hardened: true as const } : {}
 const named = words.filter((word) => knownVersions.includes(word))
-const focus = words.find((word) => word !== 'after-upgrade' && !knownVersions.includes(word))
+const focus = words.find((word) => !['after-upgrade', 'hardened', ...knownVersions].includes(word))
 const tested = (named.length > 0 ? named : knownVersions).flatMap((version): Tested[] => {
   const from = knownVersions[knownVersions.indexOf(version) - 1]
-  if (!afterUpgrade) return [{ version }]
-  return from ? [{ version, from }] : []
+  if (!afterUpgrade) return [{ version, ...profile }]
+  return from ? [{ version, from, ...profile }] : []
 })
 let ok = true
 try {

@@ -14,10 +14,13 @@ export interface Result {
 export interface Tested {
   version: string
   from?: string
+  /** The cluster has `security.profile: hardened`. */
+  hardened?: true
 }
 
 /** Name of the files with the results. */
-export const nameOf = ({ version, from }: Tested): string => (from ? `${version}-from-${from}` : version)
+export const nameOf = ({ version, from, hardened }: Tested): string =>
+  `${version}${from ? `-from-${from}` : ''}${hardened ? '-hardened' : ''}`
 
 /** Results of one cluster. The page in docs/ is made from these files. */
 export interface Summary extends Tested {
@@ -88,11 +91,11 @@ const table = (title: string, rows: Summary['failed'], column = 'Reason'): strin
     : [[`| ${title} | ${column} |`, '| --- | --- |', ...rows.map((row) => `| ${cell(row.name)} | ${cell(row.reason)} |`)].join('\n')]
 
 const section = (summary: Summary): string => {
-  const { version, from, date, passed, failed, skipped, notRun, repeated, uncounted } = summary
+  const { version, from, hardened, date, passed, failed, skipped, notRun, repeated, uncounted } = summary
   const all = passed + failed.length + skipped.length + notRun
   const counts = `${date}: ${passed} of ${all} tests passed, ${failed.length} failed, ${skipped.length} were skipped, ${notRun} were not run.`
   return [
-    `## Kubernetes ${version}${from ? `, after an upgrade from ${from}` : ''}`,
+    `## Kubernetes ${version}${from ? `, after an upgrade from ${from}` : ''}${hardened ? ', with the hardened profile' : ''}`,
     `${counts} [Result of each test](../../test/conformance/results/${nameOf(summary)}.jsonl).`,
     ...(uncounted > 0
       ? [`The attempts of ${uncounted} tests were not recorded, so some of them may have passed only when they ran again.`]
