@@ -89,6 +89,11 @@ modules:
   ldflags: [-X main.VERSION=v0.0.37]
   programs:
   - { tool: github.com/rancher/local-path-provisioner, as: local-path-provisioner, version: 0.0.37 }
+- name: network-policies
+  module: network-policies
+  only: network-policies
+  programs:
+  - { tool: sigs.k8s.io/kube-network-policies/cmd, as: kube-network-policies, output: cmd, version: 0.8.0 }
 
 # The same programs from the releases of their projects. {arch} is amd64 or arm64. bundle/releases.sum contains the digest of every file and image.
 # `unpack` is the path of a program in an archive or in the layers of an image, with its name as {program}. QUORATE_RELEASES_URL=http://mirror/path
@@ -154,6 +159,8 @@ images:
 - { reference: "registry.k8s.io/metrics-server/metrics-server:v0.8.1", program: metrics-server, path: /metrics-server, entrypoint: [/metrics-server], only: metrics-server }
 # Its helper pods use the same image, and run shell scripts.
 - { reference: "docker.io/rancher/local-path-provisioner:v0.0.37", program: local-path-provisioner, path: /usr/bin/local-path-provisioner, debian: [/bin/sh, /bin/mkdir, /bin/rm], packages: [dash, coreutils], only: local-path }
+# Its probes run nft in a shell.
+- { reference: "registry.k8s.io/networking/kube-network-policies:v0.8.0", program: kube-network-policies, path: /bin/netpol, debian: [/bin/sh, /usr/sbin/nft], packages: [dash, nftables], only: network-policies }
 
 # The root file system of lab machines.
 debian:

@@ -110,7 +110,7 @@ if ! systemctl is-active --quiet kubelet.service; then
   folders='/etc/kubernetes /var/lib/kubelet /var/lib/cni /var/log/pods /var/log/containers'
   # shellcheck disable=SC2086 # a list
   empty $folders
-  tables="$tables|kube-proxy|cni_hostport.*"
+  tables="$tables|kube-proxy|kube-network-policies|cni_hostport.*"
   # Killed processes need a moment to end. Network namespaces with processes of other programs stay.
   for _ in 1 2 3 4 5; do
     busy=

@@ -15,6 +15,7 @@ const optionalParts: Readonly<Record<string, (cluster: Cluster) => boolean>> = {
   metallb: ({ loadBalancer }) => loadBalancer !== undefined,
   'metrics-server': ({ addons }) => addons?.metricsServer === true,
   'local-path': ({ addons }) => addons?.localStorage === true,
+  'network-policies': ({ addons }) => addons?.networkPolicies === true,
 }
 
 export const optionalNames: readonly string[] = Object.keys(optionalParts)

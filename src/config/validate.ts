@@ -1,5 +1,5 @@
 import type { Finding } from './finding.js'
-import { addonCharts, addonManifests } from './rules/addons.js'
+import { addonCharts, addonManifests, policiesNeedRouted } from './rules/addons.js'
 import { machineAddresses, uniqueAddresses } from './rules/addresses.js'
 import { balancerHasUse, someBalancer } from './rules/balancers.js'
 import { kubeletSettings, kubeProxySettings } from './rules/components.js'
@@ -59,7 +59,7 @@ const rules: readonly Rule[] = [
   ...[nodePorts, hostedMembers, hostedService, endpointIsFree, hostedNetwork, hostIsAvailable],
   ...[etcdEndpoints, etcdPrefix, etcdFiles, backupPossible, backupCredentials, networkManifest, sshFiles, settingFiles],
   hardenedProfile,
-  ...[addonManifests, addonCharts],
+  ...[addonManifests, addonCharts, policiesNeedRouted],
   knownVersion,
 ]
 

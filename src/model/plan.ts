@@ -29,8 +29,11 @@ export interface Edit {
 
 /** What an application loses through a step. That requires --accept-loss. */
 export interface Loss {
-  /** `replica`: its last ready replica, without a place for another one. `pod`: a pod that no controller replaces. `objects`: those of a kind or a namespace. */
-  loses: 'replica' | 'pod' | 'volume' | 'address' | 'objects'
+  /**
+   * `replica`: its last ready replica, without a place for another one. `pod`: a pod that no controller replaces. `objects`: those of a kind or a namespace.
+   * `connections`: those that a NetworkPolicy does not allow.
+   */
+  loses: 'replica' | 'pod' | 'volume' | 'address' | 'objects' | 'connections'
   /** `Kind namespace/name`. */
   application: string
   /** The refusal, with the cause and the remedy. */

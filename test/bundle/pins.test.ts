@@ -18,7 +18,7 @@ import { corednsObjects } from '../../src/render/coredns.js'
 import { renderEtcdPatch } from '../../src/render/kubeadm.js'
 import { stacked } from '../render/clusters.js'
 
-const compiledOnly = ['metrics-server', 'local-path-provisioner']
+const compiledOnly = ['metrics-server', 'local-path-provisioner', 'kube-network-policies']
 
 describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
   const pins = await readPins(version)
@@ -53,7 +53,7 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
   })
 
   it('have the images of a built-in add-on only if it is switched on', () => {
-    const cluster = { ...stacked(), addons: { metricsServer: true, localStorage: true } }
+    const cluster = { ...stacked(), addons: { metricsServer: true, localStorage: true, networkPolicies: true } }
     const imagesOf = (optional) => select(pins, { optional }).images.map(({ reference }) => reference)
     expect(wantedBy(cluster).optional).toEqual(Object.keys(builtInAddons))
     expect(wantedBy({ ...cluster, addons: { metricsServer: false } }).optional).toEqual([])

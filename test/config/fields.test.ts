@@ -23,7 +23,7 @@ const full = initText({ name: 'demo', controlPlanes: 3, workers: 2, balancers: 2
   machines:\n`,
   )
   .replace('    port: 6443\n', '    port: 6443\n    also: [{ address: 10.99.0.9, port: 8443, virtualRouterId: 8 }]\n')
-  .replace('  dns:', '  addons: { metricsServer: true, localStorage: true, timeoutSeconds: 60 }\n  dns:')
+  .replace('  dns:', '  addons: { metricsServer: true, localStorage: true, networkPolicies: true, timeoutSeconds: 60 }\n  dns:')
   .replace(
     'dns: { replicas: 2 }',
     'dns: { replicas: 2, enabled: true, stubDomains: {}, upstreams: [10.0.0.1], resources: { requests: {}, limits: {} } }',

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
+import { nodes } from '../../src/model/cluster.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { unreadyAddons } from '../../src/observe/addons.js'
 import { builtInObjects } from '../../src/render/addons/built-in.js'
@@ -140,5 +141,27 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())('add-ons in a real API serv
     expect(metadata.annotations['storageclass.kubernetes.io/is-default-class']).toBe('false')
     await reconcileBuiltIn.run(ctx(undefined), '')
     expect(await Promise.all(all.map(isThere))).not.toContain(true)
+  })
+
+  it('name the NetworkPolicies that begin to drop connections, once, and remove their rules from the nodes', async () => {
+    const scripts = []
+    const sh = async (script) => {
+      scripts.push(script)
+      return { exit: 0, stdout: '', stderr: '' }
+    }
+    const more = { inService: async () => true, fleet: { machine: () => ({ sh }) } }
+    const on = ctx({ networkPolicies: true, timeoutSeconds: 1 }, more)
+    const losses = async (context) => (await reconcileBuiltIn.observe(context, '')).losses?.map(({ application }) => application) ?? []
+    expect(await losses(on)).toEqual([])
+    const metadata = { name: 'deny', namespace: 'default' }
+    await server.client.create({ apiVersion: 'networking.k8s.io/v1', kind: 'NetworkPolicy', metadata, spec: { podSelector: {} } })
+    expect(await losses(on)).toEqual(['NetworkPolicy default/deny'])
+    expect(await losses({ ...on, inService: async () => false })).toEqual([])
+    expect(await losses(ctx({ metricsServer: true }, more))).toEqual([])
+    // No pod runs here.
+    expect((await failureOf(reconcileBuiltIn.run(on, ''))).code).toBe(problemCodes['addon-not-ready'])
+    expect([await losses(on), scripts]).toEqual([[], []])
+    await reconcileBuiltIn.run(ctx(undefined, more), '')
+    expect(scripts).toEqual(nodes(on.cluster).map(() => expect.stringContaining('nft delete table')))
   })
 })

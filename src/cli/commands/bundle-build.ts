@@ -19,9 +19,9 @@ export const bundleBuild = defineCommand({
     { flags: '--from <folder>', about: 'Take the programs of Kubernetes from this folder, for a version that is not pinned' },
     {
       flags: '--with <add-on>',
-      about: 'Include an add-on: metallb, metrics-server, local-path. Can be repeated',
+      about: 'Include an add-on: metallb, metrics-server, local-path, network-policies. Can be repeated',
       kind: 'list',
-      choices: ['metallb', 'metrics-server', 'local-path'],
+      choices: ['metallb', 'metrics-server', 'local-path', 'network-policies'],
     },
     outputFlag(['text', 'json', 'yaml', 'events'], 'The result'),
   ],

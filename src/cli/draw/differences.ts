@@ -121,6 +121,7 @@ const lossText = ({ loses, problem: { data } }: Loss): string =>
     replica: 'loses its last replica',
     pod: 'loses a pod that nothing replaces',
     volume: 'loses its volume',
+    connections: 'begins to drop connections',
     objects: `is deleted, with ${data.what ?? 'its objects'}`,
     address: `loses its address ${data.address ?? ''}`.trimEnd(),
   })[loses]

@@ -62,3 +62,6 @@ export const addonCharts: Rule = ({ cluster }) => {
     ]
   })
 }
+
+export const policiesNeedRouted: Rule = ({ cluster: { addons, network } }) =>
+  addons?.networkPolicies && network.plugin.kind !== 'routed' ? [wrong('policies-need-routed', at('networkPolicies'), {})] : []

@@ -17,6 +17,14 @@ exact, so that the same file always installs the same chart.`,
     explain: 'Each would replace the other at every change. Objects count as the same if kind, namespace and name are the same.',
     exit: 2,
   },
+  'policies-need-routed': {
+    title: 'The add-on for NetworkPolicies needs the plugin routed',
+    message: 'spec.addons.networkPolicies is only for the network plugin routed',
+    remedy: 'remove spec.addons.networkPolicies, and let your network plugin enforce the policies',
+    explain: `Other plugins enforce NetworkPolicies themselves, or send packets on ways that kube-network-policies does not see. If it
+suits your plugin, list its manifest in spec.addons.manifests.`,
+    exit: 2,
+  },
   'addon-needs-go': {
     title: 'An add-on has to be compiled',
     message: 'quorate compiles {names} from Go modules, and this computer has no Go 1.21 or newer',
@@ -64,6 +72,23 @@ the machines does not depend on add-ons.`,
     remedy: 'put it back, or add --accept-loss. To keep it: {keep}',
     explain: `quorate deletes what leaves spec.addons. It asks first for volumes and what owns them, for CustomResourceDefinitions,
 whose objects are deleted with them, for namespaces that hold something else, and for what may be the network plugin.`,
+    exit: 1,
+  },
+  'kernel-without-queue': {
+    title: 'The kernel cannot enforce NetworkPolicies',
+    message: 'spec.addons.networkPolicies needs the statement queue of nftables, which the kernel {kernel} of {of} lacks',
+    remedy: 'run there: sudo modprobe nft_queue. If that fails, boot a kernel with CONFIG_NFT_QUEUE, or remove spec.addons.networkPolicies',
+    explain: `The kernel hands the first packet of a connection to kube-network-policies through a queue. Without it, no policy has an
+effect. The kernels of Debian and Ubuntu have the module nft_queue. After an upgrade of the kernel, a host may need a reboot
+to load it. The machines of a lab use the kernel of this computer.`,
+    exit: 1,
+  },
+  'policy-takes-effect': {
+    title: 'A NetworkPolicy would take effect',
+    message: '{application} has had no effect so far. With spec.addons.networkPolicies, it drops the connections that it does not allow',
+    remedy: 'read it: quorate kubectl -- describe networkpolicy -n {namespace} {name}. Then correct or delete it, or add --accept-loss',
+    explain: `The plugin routed alone ignores NetworkPolicies, so nobody has noticed if one forbids a connection that an application
+needs, such as to DNS. Charts often bring policies of their own. Connections that are open stay open.`,
     exit: 1,
   },
   'addon-down': {

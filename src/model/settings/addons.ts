@@ -55,6 +55,10 @@ export const addonSettings = {
         .boolean()
         .meta({ description: 'Installs local-path-provisioner: volumes in folders of the nodes.', default: false })
         .optional(),
+      networkPolicies: z
+        .boolean()
+        .meta({ description: 'Installs kube-network-policies, which enforces NetworkPolicies with the plugin `routed`.', default: false })
+        .optional(),
       manifests: z
         .array(secretFile('A file of Kubernetes objects, relative to this file.'))
         .meta({ description: 'Your own manifests. An object that leaves them is deleted.' })

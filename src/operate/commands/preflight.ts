@@ -1,5 +1,6 @@
 import type { Cluster } from '../../model/cluster.js'
 import { type Problem, ProblemError } from '../../model/problem.js'
+import { inspectQueues } from '../../preflight/queue.js'
 import { loadOrDefault } from '../access/load.js'
 import { requireOwnership } from '../access/ownership.js'
 import { targetOf } from '../access/place.js'
@@ -33,8 +34,11 @@ export const preflight = async (file: string, options: PlanOptions): Promise<Pre
     })
     const others = new Set(foreign.flatMap((one) => one.machine ?? []))
     const seen = await asStage(options.emit, 'preflight', 'Hosts', () => inspectHosts(target, new Set([...members, ...others]), options))
-    const hosts = seen.hosts.map((host) => (others.has(host.machine) ? { ...host, status: 'not-ready' as const } : host))
-    return { cluster, hosts, problems: [...foreign, ...seen.problems], ms: performance.now() - startedMs }
+    const silent = seen.hosts.flatMap(({ machine, status }) => (status === 'unreachable' ? [machine] : []))
+    const queues = await inspectQueues(target, [...others, ...silent])
+    const refused = new Set([...others, ...queues.map(({ machine }) => machine)])
+    const hosts = seen.hosts.map((host) => (refused.has(host.machine) ? { ...host, status: 'not-ready' as const } : host))
+    return { cluster, hosts, problems: [...foreign, ...seen.problems, ...queues], ms: performance.now() - startedMs }
   } finally {
     await fleet.close()
   }

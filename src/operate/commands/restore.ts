@@ -65,7 +65,7 @@ export const restore = async (backup: OpenBackup, confirmed: string | undefined,
     intent: { kind: 'restore', confirmation: { typed: confirmed } },
     takeKeys: () => takeKeys(target, contents),
     examine: async (context) => [
-      ...(await runExaminations(['newHosts', 'addresses'], context)),
+      ...(await runExaminations(['newHosts', 'queues', 'addresses'], context)),
       ...(await examineSavedEncryption(context, contents)),
     ],
     run,

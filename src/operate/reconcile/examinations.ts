@@ -6,7 +6,7 @@ import { examineVersionChange } from './change-version.js'
 import { examineEncryption } from './encryption/refusals.js'
 import { examineAddresses } from './free-addresses.js'
 import { examineHostedFiles } from './hosted-files.js'
-import { examineNewHosts } from './inspect-hosts.js'
+import { examineNewHosts, examineQueues } from './inspect-hosts.js'
 import { examineLowerQuota } from './lower-quota.js'
 import { examinePullPasswords } from './pull-passwords.js'
 import { examineNames } from './removed-names.js'
@@ -20,6 +20,7 @@ const examinations = {
   hostedFiles: ({ target, baseline }) => examineHostedFiles(target.cluster, baseline.files[0]),
   versionChange: examineVersionChange,
   newHosts: examineNewHosts,
+  queues: examineQueues,
   addresses: examineAddresses,
   names: examineNames,
   pullPasswords: ({ target, baseline }, dataLost) => examinePullPasswords(target.cluster, baseline.files[0], dataLost, target.fleet.isLab),

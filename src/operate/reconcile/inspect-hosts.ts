@@ -5,6 +5,7 @@ import { etcdMachines } from '../../model/cluster.js'
 import { type Problem, ProblemError, problem } from '../../model/problem.js'
 import type { HostFacts } from '../../preflight/facts.js'
 import { lookAtHost, tryConnections } from '../../preflight/look.js'
+import { inspectQueues } from '../../preflight/queue.js'
 import { commonRules, rules } from '../../preflight/rules.js'
 import { etcdDataDir } from '../../render/etcd.js'
 import { membersOf, ownAuthorities } from '../access/ownership.js'
@@ -114,4 +115,10 @@ export const examineNewHosts = async ({ target, options, baseline }: Context<Pla
   const errors = problems.filter(({ severity }) => severity === 'error')
   const failed = new Set(errors.map(({ machine }) => machine)).size
   return errors.length === 0 ? [] : [...errors, problem('hosts-not-ready', { failed, total: machines.length })]
+}
+
+/** Asks the kernels of new nodes, and of all nodes if this change switches on the add-on for NetworkPolicies. */
+export const examineQueues = ({ target, baseline }: Context<PlanOptions>): Promise<Problem[]> => {
+  const enforcing = baseline.applied?.cluster.addons?.networkPolicies ? membersOf(baseline) : []
+  return inspectQueues(target, [...enforcing, ...baseline.unanswered.keys()])
 }

@@ -26,6 +26,10 @@ export interface AddonObjects {
   name: 'built-in' | 'manifests'
   /** `client` is absent while no API server answers. */
   objects(ctx: StepContext, client?: KubernetesClient): Promise<KubernetesObject[]>
+  /** What a cluster in service loses through objects that it has never had. */
+  lossesThrough?(client: KubernetesClient, added: readonly KubernetesObject[]): Promise<Loss[]>
+  /** Removes what former objects have left on the nodes. They are still recorded then, so an interrupted run continues. */
+  cleanUp?(ctx: StepContext, former: readonly KubernetesObject[]): Promise<void>
 }
 
 interface Survey {
@@ -80,6 +84,9 @@ const observeObjects = async (ctx: StepContext, client: KubernetesClient, set: A
   const { reviews, record, former, leaving, losses } = await survey(ctx, client, set)
   const seen = await seenOf(client, reviews)
   const deleted = leaving.map((object): Difference => ({ of: nameOf(object), action: 'delete', lines: [] }))
+  const added = reviews.flatMap(({ live, wanted }) => (live || record.has(nameOf(wanted)) ? [] : [wanted]))
+  // Only the plan asks: while the step runs, the manifests of the same change add their objects.
+  if (set.lossesThrough && added.length > 0 && (await ctx.inService())) losses.push(...(await set.lossesThrough(client, added)))
   const [first] = [...leaving, ...former]
   const reason =
     (seen.state === 'todo' && seen.reason) ||
@@ -139,6 +146,7 @@ export const objectsWork = (set: AddonObjects): StepWork => ({
     await save([...wanted, ...former, unfinished])
     await awaitReady(ctx, applied)
     if (former.length > 0) await prune(ctx, set)
+    await set.cleanUp?.(ctx, former)
     if (wanted.length > 0) await save(wanted)
     else await askApiServer(ctx, (client) => client.delete(`/api/v1/namespaces/kube-system/secrets/${placeOf(set).name}`))
   },

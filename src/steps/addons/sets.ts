@@ -9,6 +9,7 @@ import { defaultClassAnnotation } from '../../render/addons/local-storage.js'
 import { clusterObjects } from '../../render/addons.js'
 import { withAuthority } from '../cluster.js'
 import { nameOf } from '../edits/object-record.js'
+import { policyLosses, removePolicyRules } from './network-policies.js'
 import { objectsWork } from './objects.js'
 
 /** The newest default StorageClass wins. A new one must not take that from the owner's. */
@@ -22,6 +23,8 @@ const withoutSecondDefault = async (client: KubernetesClient, object: Kubernetes
 
 export const reconcileBuiltIn = objectsWork({
   name: 'built-in',
+  lossesThrough: policyLosses,
+  cleanUp: removePolicyRules,
   objects: async ({ cluster, issuedAgain = [] }, client) => {
     const objects = builtInObjects(cluster).map((object) => (issuedAgain.length > 0 ? withAuthority(object, issuedAgain) : object))
     return client ? Promise.all(objects.map((object) => withoutSecondDefault(client, object))) : objects

@@ -43,7 +43,7 @@ export const workloads: readonly Control[] = [
     id: '5.3.1',
     title: 'The network enforces NetworkPolicies',
     test: policyEnforcer,
-    deviation: { reason: 'The plugin routed only routes. Without an add-on for policies, a NetworkPolicy has no effect.' },
+    deviation: { reason: 'The plugin routed only routes. Without spec.addons.networkPolicies, a NetworkPolicy has no effect.' },
   },
   { id: '5.3.2', title: 'Each namespace has a NetworkPolicy' },
   { id: '5.4.1', title: 'Pods read Secrets from volumes, not from variables' },
