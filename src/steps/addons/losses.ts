@@ -16,13 +16,14 @@ const ownersOf = ({ metadata }: KubernetesObject): unknown[] =>
 
 /** The first object in a namespace that does not leave anyway and has no owner. Asks for every kind that is stored in the cluster. */
 const tenantOf = async (client: Client, namespace: string, leaving: ReadonlySet<unknown>): Promise<string | undefined> => {
-  const { groups } = await client.get<{ groups: { name: string; preferredVersion: { groupVersion: string } }[] }>('/apis')
+  const { groups } = await client.get<{ groups: { name: string; versions: { groupVersion: string }[] }[] }>('/apis')
   const { items } = await client.list<KubernetesObject & { spec: { group?: string; service?: object } }>(
     '/apis/apiregistration.k8s.io/v1/apiservices',
   )
   // An aggregated API may be down.
   const stored = groups.filter(({ name }) => !items.some(({ spec }) => spec.service && spec.group === name))
-  for (const group of ['/api/v1', ...stored.map(({ preferredVersion }) => `/apis/${preferredVersion.groupVersion}`)]) {
+  // The preferred version of a group need not have all of its kinds.
+  for (const group of ['/api/v1', ...stored.flatMap(({ versions }) => versions.map(({ groupVersion }) => `/apis/${groupVersion}`))]) {
     const { resources } = await client.get<{ resources: { name: string; kind: string; namespaced: boolean; verbs: string[] }[] }>(group)
     for (const { name, kind, namespaced, verbs } of resources) {
       if (!namespaced || !verbs.includes('deletecollection') || derived.includes(name)) continue
