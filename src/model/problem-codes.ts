@@ -325,6 +325,7 @@ export const problemCodes = {
   'configuration-taken-back': 'Q4334',
   'take-back-failed': 'Q4335',
   'address-leaves-pool': 'Q4336',
+  'address-loses-metallb': 'Q4337',
   'flag-rejected': 'Q4351',
   'manifests-taken-back': 'Q4352',
   'manifests-partly-taken-back': 'Q4353',

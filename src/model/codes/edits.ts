@@ -57,4 +57,12 @@ machine.`,
 and none if it asks for this one. Clients and DNS records that use the address stop working.`,
     exit: 1,
   },
+  'address-loses-metallb': {
+    title: 'A Service would lose its address with MetalLB',
+    message: '{application} has the address {address} from MetalLB, which would be removed because the file has no spec.loadBalancer',
+    remedy: 'put spec.loadBalancer back, change the type of the Service, or add --accept-loss',
+    explain: `quorate removes MetalLB when spec.loadBalancer leaves the file. Then no node announces the addresses of its pools, including
+those of pools that you have created. Clients and DNS records that use them stop working.`,
+    exit: 1,
+  },
 } satisfies CodeEntries
