@@ -1,0 +1,59 @@
+/** A line of a configuration file. */
+export interface Place {
+  file: string
+  line: number
+}
+
+/** `address` is `*` for all addresses of the host. Either member is undefined if a variable hides it. */
+export interface ProxyListener {
+  address: string | undefined
+  port: number | undefined
+  /** haproxy's `transparent`: it can listen on an address that the host does not have. */
+  transparent: boolean
+  at: Place
+}
+
+export interface ProxiedServer {
+  /** haproxy's name of the server; with nginx, its address and port. */
+  name: string
+  address: string
+  port: number | undefined
+  backup: boolean
+  at: Place
+}
+
+/** haproxy's active check. `path` is set for the kind `http`. `timeoutMs` is the limit of one check of a server that does not respond. */
+export interface ProxyCheck {
+  kind: 'connect' | 'hello' | 'handshake' | 'http' | 'custom'
+  path?: string
+  intervalMs: number
+  fastIntervalMs: number
+  downIntervalMs: number
+  timeoutMs: number
+  fall: number
+  rise: number
+}
+
+/** What one haproxy or nginx does for the Kubernetes API. Timeouts are Infinity if there is none. */
+export interface ApiProxy {
+  program: 'haproxy' | 'nginx'
+  /** Name of the backend or upstream. */
+  backend: string
+  at: Place
+  /** Empty in a fragment that has only the backend. */
+  listeners: ProxyListener[]
+  servers: ProxiedServer[]
+  /** Undefined if the proxy does not check its servers. */
+  check: ProxyCheck | undefined
+  connectMs: number
+  idleMs: number
+  retries: number
+  /** Whether a failed connection attempt is repeated with another server. */
+  redispatch: boolean
+  /** Whether the sessions of a server that is down are closed. */
+  closesSessions: boolean
+  /** Path of haproxy's first `stats socket` in the file system. */
+  statsSocket?: string
+  /** A URL that the proxy answers itself (`monitor-uri`), whatever the state of the API servers. */
+  monitor?: { address: string; port: number; path: string }
+}
