@@ -93,7 +93,7 @@ const hosted = record<Hosted>({
 
 const flags = z.record(text, text).optional()
 
-export const clusterRecord: z.ZodType<Cluster> = record<Cluster>({
+export const clusterRecord: z.ZodType<Cluster> = record<Omit<Cluster, 'observed'>>({
   name: text,
   kubernetesVersion: text,
   versionByDefault: z.literal(true).optional(),

@@ -3,6 +3,7 @@
  * it.
  */
 
+import type { Observation } from './observation.js'
 import type { Settings } from './settings/sections.js'
 
 export type Role = 'control-plane' | 'etcd' | 'worker' | 'balancer'
@@ -139,6 +140,8 @@ export interface Cluster extends Settings<'spec'> {
   controlPlane?: Settings<'controlPlane'>
   /** The content of each `localFile`, by its absolute path. It is recorded, because a restore and other operators may not have the files. */
   localFiles?: Record<string, string>
+  /** Present if quorate did not build the cluster and only observes it. Never part of a cluster file or of the record of a change. */
+  observed?: Observation
 }
 
 /** The content of a file that a setting names. */

@@ -37,7 +37,11 @@ export interface ConnectionOptions {
 }
 
 const etcdTargets = (cluster: Cluster): { machine: string; host: string; port: number }[] => {
-  if (!cluster.etcd.external) return etcdMachines(cluster).map((m) => ({ machine: m.name, host: m.address, port: etcdClientPort }))
+  if (!cluster.etcd.external)
+    return etcdMachines(cluster).map(({ name, address }) => {
+      const url = cluster.observed?.machines[name]?.etcd?.clientUrl
+      return { machine: name, host: address, port: (url && Number(new URL(url).port)) || etcdClientPort }
+    })
   return cluster.etcd.external.endpoints.map((text) => {
     const url = new URL(text)
     return { machine: url.host, host: url.hostname, port: Number(url.port) || etcdClientPort }

@@ -1,0 +1,58 @@
+import type { Timing } from './timing.js'
+
+/** What starts a program: a systemd service by its full name, or kubelet from a manifest. Neither = something else, or unknown. */
+export interface StartedBy {
+  unit?: string
+  manifest?: string
+}
+
+/** Paths on the machine. */
+export interface TlsFiles {
+  ca: string
+  cert: string
+  key: string
+}
+
+/** Where the programs of a machine are. A program that the machine does not have is absent. */
+export interface ObservedMachine {
+  /** Why quorate could not log in. Such a machine has its roles and no further facts. */
+  noLogin?: string
+  /** The interface with its address. */
+  interface?: string
+  apiServer?: StartedBy & { port: number; etcdTls?: TlsFiles }
+  controllerManager?: StartedBy
+  scheduler?: StartedBy
+  kubelet?: StartedBy
+  etcd?: StartedBy & { name: string; clientUrl: string; peerUrl: string; dataDir: string }
+  /** `socket`: haproxy's stats socket, if it has one. */
+  proxy?: StartedBy & { kind: 'haproxy' | 'nginx'; config: string; socket?: string }
+  keepalived?: StartedBy & { config: string }
+}
+
+/** A finding of `quorate doctor`, as far as a report needs it. */
+export interface ObservedFinding {
+  rule: string
+  severity: 'error' | 'warning'
+  host?: string
+  at?: { file: string; line: number }
+  message: string
+  consequence: string
+  /** The faults of a drill that show it. */
+  faults: string[]
+}
+
+/**
+ * How a cluster that quorate did not build differs from its own. In such a `Cluster`, `balancer` is `external` unless keepalived holds the
+ * endpoint in front of haproxy or nginx, the network plugin is `none`, and `kubernetesVersion` may be one that quorate does not install.
+ */
+export interface Observation {
+  /** When it was surveyed. */
+  at: string
+  /** The hosts that the user named. */
+  named: string[]
+  /** From its configuration, and the defaults of its programs. `timingOf` returns it. */
+  timing: Timing
+  /** By name, for every machine of the cluster. */
+  machines: Record<string, ObservedMachine>
+  findings: ObservedFinding[]
+}

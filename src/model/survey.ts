@@ -1,0 +1,168 @@
+/**
+ * What was read from files, hosts and the API of any cluster, as plain data. It never contains a private key, a token or the keys of
+ * Secrets: such values are replaced with `hiddenValue`, and such files have only a digest.
+ */
+
+import type { EtcdFacts } from './observed.js'
+
+/** Valid base64, so that a kubeconfig with it still loads. */
+export const hiddenValue = 'REDACTED'
+
+export interface SurveyedFile {
+  /** On a live host: absolute. */
+  path: string
+  text: string
+}
+
+/** The programs whose processes a survey lists. */
+export const surveyedPrograms = [
+  'kube-apiserver',
+  'kube-controller-manager',
+  'kube-scheduler',
+  'etcd',
+  'kubelet',
+  'kube-proxy',
+  'haproxy',
+  'nginx',
+  'keepalived',
+  'kube-vip',
+  'containerd',
+  'crio',
+  'dockerd',
+  'cri-dockerd',
+  'k3s',
+  'rke2',
+  'k0s',
+] as const
+export type SurveyedProgram = (typeof surveyedPrograms)[number]
+
+/** The main process of a program. */
+export interface SurveyedProcess {
+  program: SurveyedProgram
+  argv: string[]
+  /** `--name=value` and `--name value` by name; `true` without a value. For etcd also its ETCD_* variables and its configuration file. */
+  flags: Record<string, string>
+  /** Path of the program, in its container if it has one. */
+  executable: string
+  /** The systemd service that runs it. Absent in a container. */
+  unit?: string
+  /** The manifest of the static pod that runs it. */
+  manifest?: string
+  /** haproxy, nginx, keepalived: the main configuration files, as paths among the `files` of the host. */
+  configs: string[]
+}
+
+export interface SurveyedCertificate {
+  /** Of the file, or of the kubeconfig that contains it. */
+  path: string
+  /** The first certificate of the file. */
+  pem: string
+  /** Common name. */
+  subject: string
+  notAfterMs: number
+  isAuthority: boolean
+  /** DNS names and IP addresses. */
+  names: string[]
+}
+
+export interface LiveHost {
+  /** Its own address in the cluster: that of its node or etcd member, otherwise the one at which it was reached. */
+  address: string
+  /** What ssh connected to: an address, a host name or an alias of ssh_config. */
+  destination: string
+  hostname: string
+  /** ID and VERSION_ID of os-release: `debian 12`. */
+  os: string
+  /** amd64, arm64. */
+  processor: string
+  /** IPv4 addresses with prefix length, by interface. They include a virtual IP that it holds. */
+  addresses: Record<string, string[]>
+  processes: SurveyedProcess[]
+  /** The services of these programs that exist, also stopped ones, by full name. `files`: the unit and its drop-ins. */
+  units: Record<string, { active: boolean; enabled: boolean; files: string[] }>
+  /** Of installed programs, as they print it: `{ kubelet: 'v1.34.3', kubeadm: 'v1.34.3', containerd: '1.6.20', haproxy: '2.6.12' }`. */
+  versions: Record<string, string>
+  /** Listening TCP sockets. The address of a wildcard is `*`. */
+  listeners: { address: string; port: number; program?: string }[]
+  /** net.ipv4.ip_nonlocal_bind */
+  nonlocalBind: boolean
+  certificates: SurveyedCertificate[]
+  /** sha256 by path: of keys, the encryption configuration and other files that flags name and that may be secret. */
+  digests: Record<string, string>
+  /** The programs that keepalived's configuration names, by path. null = it does not exist. */
+  scripts: Record<string, { mode: number; owner: string } | null>
+  /** What the host resolves the names of API servers in its files to. */
+  resolved: Record<string, string[]>
+}
+
+export interface SurveyedHost {
+  /** On a live host: the name of its node, otherwise its host name. */
+  name: string
+  /**
+   * On a live host: the configuration of haproxy, nginx and keepalived with included files and check scripts; units, drop-ins and
+   * environment files; static pod manifests; kubeconfigs; the configuration of etcd, kubelet, kube-proxy and containerd (with
+   * hosts.toml); /var/lib/kubelet/kubeadm-flags.env; /etc/cni/net.d; the audit policy and other plain files that flags name.
+   */
+  files: SurveyedFile[]
+  live?: LiveHost
+}
+
+/** A Kubernetes object as the API returns it, without managedFields. */
+export interface SurveyedObject {
+  metadata: { name: string; namespace?: string; labels?: Record<string, string>; annotations?: Record<string, string> }
+  // biome-ignore lint/suspicious/noExplicitAny: the fields differ by kind and version
+  [field: string]: any
+}
+
+/** Every list is absent if the login may not read it; `unexamined` then says so. */
+export interface SurveyedApi {
+  /** The URL that was asked. */
+  server: string
+  /** gitVersion: v1.34.3. */
+  version?: string
+  /** The certificate that this server presented. */
+  certificate?: SurveyedCertificate
+  nodes?: SurveyedObject[]
+  /** In kube-system, with the mirrors of static pods. */
+  pods?: SurveyedObject[]
+  /** In all namespaces, so that they include the network plugin. */
+  daemonSets?: SurveyedObject[]
+  /** In kube-system. */
+  deployments?: SurveyedObject[]
+  /** Those in kube-system, and default/kubernetes. */
+  services?: SurveyedObject[]
+  /** The addresses behind the Service default/kubernetes, as ADDRESS:PORT. */
+  apiServers?: string[]
+  /** `data` by name, of those that exist: kubeadm-config, kubelet-config, kube-proxy, coredns, cilium-config, cluster-info. */
+  configMaps: Record<string, Record<string, string>>
+}
+
+/** A machine of the cluster that could not be read. */
+export interface UnreachedHost {
+  /** The name of its node or member, otherwise the address. */
+  name: string
+  address: string
+  /** Why it counts as part of the cluster. */
+  roles: ('control-plane' | 'etcd' | 'worker' | 'balancer')[]
+  reason: string
+}
+
+export interface Survey {
+  hosts: SurveyedHost[]
+  /** Where clients are meant to reach the API. `address` is absent if `host` is a name that nobody could resolve. */
+  endpoint?: { host: string; port: number; address?: string }
+  api?: SurveyedApi
+  /** One entry for each member. `machine` is the name of its host. */
+  etcd?: EtcdFacts[]
+  unreached?: UnreachedHost[]
+  unexamined: { what: string; reason: string }[]
+}
+
+export const processOf = (host: SurveyedHost, program: SurveyedProgram): SurveyedProcess | undefined =>
+  host.live?.processes.find((one) => one.program === program)
+
+export const textOf = (host: SurveyedHost, path: string | undefined): string | undefined =>
+  host.files.find((file) => file.path === path)?.text
+
+export const hasAddress = ({ live }: SurveyedHost, address: string): boolean =>
+  Object.values(live?.addresses ?? {}).some((list) => list.some((one) => one.split('/')[0] === address))
