@@ -1,0 +1,36 @@
+import type { Place } from '../proxy/summary.js'
+
+/**
+ * What a check looks at. `process`: only whether a process runs or a port accepts connections. `request`: whether something answers.
+ * `never-fails`: a script that cannot report a failure. `unknown`: the script is not given, or not understood.
+ */
+export type CheckKind = 'process' | 'request' | 'never-fails' | 'unknown'
+
+/** A check that an instance really uses: those that keepalived ignores are left out. */
+export interface VrrpCheck {
+  kind: CheckKind
+  intervalMs: number
+  /** After this time, a check of a proxy that hangs fails. */
+  timeoutMs: number
+  fall: number
+  rise: number
+  /** 0: a failure leads to the state FAULT. Otherwise it changes the priority. */
+  weight: number
+}
+
+/** One `vrrp_instance`. A member is undefined if a placeholder hides it. */
+export interface VrrpInstance {
+  name: string
+  at: Place
+  /** Without prefix length. */
+  addresses: string[]
+  routerId: number | undefined
+  version: 2 | 3
+  advertMs: number
+  priority: number | undefined
+  preempts: boolean
+  interface: string | undefined
+  /** Empty with multicast. */
+  peers: string[]
+  checks: VrrpCheck[]
+}
