@@ -13,7 +13,7 @@ const ranks: readonly (readonly string[])[] = [
   ['report', 'probes', 'run', 'backup'],
   ['preflight'],
   ['steps'],
-  ['check', 'observe', 'plan', 'elect'],
+  ['check', 'doctor', 'observe', 'plan', 'elect'],
   ['etcd', 'drain'],
   ['render', 'pki', 'bundle', 'image', 'machine', 'lab', 'client'],
   ['config'],

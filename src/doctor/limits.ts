@@ -1,0 +1,20 @@
+/** Beyond these, doctor refuses a file or the whole input instead of working for a long time. */
+export const limits = {
+  fileBytes: 1024 * 1024,
+  lineCharacters: 64 * 1024,
+  /** Blocks in blocks, and includes in includes. */
+  nesting: 32,
+  /** Included files for one configuration. */
+  includes: 1000,
+  totalBytes: 64 * 1024 * 1024,
+  /** Files and folders. */
+  entries: 20_000,
+  folderDepth: 32,
+} as const
+
+/** Ends the parsing of one file, which is then named as not examined. */
+export class BeyondLimit extends Error {}
+
+export const checkNesting = (depth: number): void => {
+  if (depth > limits.nesting) throw new BeyondLimit(`it is nested more than ${limits.nesting} levels deep`)
+}

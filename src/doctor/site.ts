@@ -1,0 +1,112 @@
+import { reasonOf } from '../base/reason.js'
+import type { Survey } from '../model/survey.js'
+import { findFiles } from './find-files.js'
+import { BeyondLimit, limits } from './limits.js'
+import type { Parsed, Reader, Siblings, Site, SourceFile } from './program.js'
+
+export interface Unexamined {
+  what: string
+  reason: string
+}
+
+/** A site, and what its readers have done so far. */
+export interface OpenSite extends Site {
+  files: readonly SourceFile[]
+  /** The programs that examined a file. */
+  examined: ReadonlyMap<SourceFile, ReadonlySet<string>>
+  /** Files that a reader recognised or used, whether or not it could examine them. */
+  recognised: ReadonlySet<SourceFile>
+  unexamined: readonly Unexamined[]
+}
+
+interface Attempt<Config> {
+  file: SourceFile
+  config: Config | undefined
+  included: Set<SourceFile>
+  skipped: Unexamined[]
+}
+
+/** The path, with the host unless the path shows it. */
+export const nameOf = ({ host, path }: Pick<SourceFile, 'host' | 'path'>): string =>
+  host === undefined || path.split('/').includes(host) ? path : `${host}:${path}`
+
+const attempt = <Config>(reader: Reader<Config>, file: SourceFile, files: readonly SourceFile[]): Attempt<Config> => {
+  const included = new Set<SourceFile>()
+  const skipped: Unexamined[] = []
+  let includes = 0
+  const siblings: Siblings = {
+    files,
+    find: (pattern, from) => findFiles(files, pattern, from),
+    skip: (where, line, reason) => void skipped.push({ what: `${nameOf(where)}${line === undefined ? '' : `:${line}`}`, reason }),
+    include: (pattern, from, line) => {
+      const found = findFiles(files, pattern, from)
+      includes += Math.max(1, found.length)
+      if (includes > limits.includes) throw new BeyondLimit(`it includes more than ${limits.includes} files`)
+      if (found.length === 0) siblings.skip(from, line, `${pattern} is not among the given files`)
+      for (const one of found) if (one !== file) included.add(one)
+      return found
+    },
+  }
+  try {
+    return { file, config: reader.parse(file, siblings), included, skipped }
+  } catch (error) {
+    const reason = error instanceof BeyondLimit ? error.message : `quorate failed to read it as ${reader.name}: ${reasonOf(error)}`
+    return { file, config: undefined, included: new Set(), skipped: [{ what: nameOf(file), reason }] }
+  }
+}
+
+/** Drops the files that are a part of another one. Of files that include each other, the last one stays. */
+const outermost = <Config>(attempts: readonly Attempt<Config>[]): Attempt<Config>[] => {
+  const kept = new Set(attempts)
+  const including = attempts.filter(({ included }) => included.size > 0)
+  for (const one of attempts) if (including.some((other) => kept.has(other) && other.included.has(one.file))) kept.delete(one)
+  return [...kept]
+}
+
+const beyondLimits = ({ text }: SourceFile): string | undefined => {
+  if (text.length > limits.fileBytes) return `it is larger than ${limits.fileBytes / 2 ** 20} MiB`
+  if (text.length > limits.lineCharacters && text.split('\n').some((line) => line.length > limits.lineCharacters))
+    return `it has a line of more than ${limits.lineCharacters} characters`
+  return undefined
+}
+
+/** Gives access to the parsed files of a survey. A host with an empty name holds the files whose host is unknown. */
+export const openSite = (survey: Survey): OpenSite => {
+  const unexamined: Unexamined[] = [...survey.unexamined]
+  const hosts = survey.hosts.map(({ name, files }) =>
+    files
+      .map(({ path, text }): SourceFile => ({ host: name || undefined, path, text }))
+      .filter((file) => {
+        const reason = beyondLimits(file)
+        if (reason) unexamined.push({ what: nameOf(file), reason })
+        return !reason
+      }),
+  )
+  const examined = new Map<SourceFile, Set<string>>()
+  const recognised = new Set<SourceFile>()
+  const cache = new Map<string, readonly Parsed<unknown>[]>()
+  const parseAll = <Config>(reader: Reader<Config>): Parsed<Config>[] =>
+    hosts
+      .flatMap((files) => outermost(files.filter((file) => reader.recognises(file)).map((file) => attempt(reader, file, files))))
+      .flatMap(({ file, config, included, skipped }) => {
+        for (const one of skipped) unexamined.push(one)
+        if (skipped.length > 0) recognised.add(file)
+        if (config === undefined) return []
+        for (const one of [file, ...included]) {
+          recognised.add(one)
+          examined.set(one, (examined.get(one) ?? new Set()).add(reader.name))
+        }
+        return [{ file, config }]
+      })
+  return {
+    survey,
+    files: hosts.flat(),
+    examined,
+    recognised,
+    unexamined,
+    read: <Config>(reader: Reader<Config>) => {
+      if (!cache.has(reader.name)) cache.set(reader.name, parseAll(reader))
+      return cache.get(reader.name) as readonly Parsed<Config>[]
+    },
+  }
+}
