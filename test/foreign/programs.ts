@@ -1,0 +1,118 @@
+import { readFileSync } from 'node:fs'
+import { copyFile, mkdir, readdir, realpath, rm } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
+import type { Bundle } from '../../src/bundle/bundle.js'
+import { keyOf } from '../../src/bundle/digest.js'
+import { ensureBundle } from '../../src/bundle/ensure.js'
+import { withImageStore } from '../../src/bundle/image-store.js'
+import { libraryClosure } from '../../src/bundle/libraries.js'
+import { type ImageSpec, writeImage } from '../../src/bundle/oci-image.js'
+import { defaults } from '../../src/config/defaults.js'
+import type { LabImage } from '../../src/lab/image.js'
+import { runProcess } from '../../src/machine/process.js'
+import { packageFile } from '../../src/package.js'
+import { testCache } from '../in-use/images.js'
+
+export const version = '1.34.3'
+
+/** Text of a file in files/. */
+export const ownersFile = (name: string): string => readFileSync(packageFile(`test/foreign/files/${name}`), 'utf8')
+
+/** Folder with conda-forge's build of Kubernetes. The first call on a computer installs it into the cache, with micromamba. */
+export const kubernetesPrograms = async (): Promise<string> => {
+  const dir = await testCache.produce(`kubernetes-${version}-${process.arch}`, async (out) => {
+    const packages = ['client', 'node', 'server'].map((part) => `kubernetes-${part}=${version}`)
+    await runProcess(['micromamba', 'create', '-y', '-q', '-p', join(out, 'env'), '-c', 'conda-forge', ...packages], {
+      timeoutMs: 1_200_000,
+    })
+  })
+  return join(dir, 'env/bin')
+}
+
+/**
+ * The images under the names that kubeadm expects. etcd and CoreDNS are those of the bundle, so they are newer than their tags say. Like the
+ * official image, that of kube-proxy has iptables and nft.
+ */
+const imagesOf = async (kubernetes: string, { binaries }: Bundle, rootfs: string): Promise<ImageSpec[]> => {
+  const file = (path: string, source = binaries[basename(path)] ?? '') => ({ path, source, mode: 0o755 })
+  const program = (name: string) => file(`/usr/local/bin/${name}`, join(kubernetes, name))
+  const debian = async (...paths: string[]) => {
+    const files = (await Promise.all(paths.map((path) => libraryClosure(rootfs, path)))).flat()
+    return [...new Map(files.map(({ path, source }) => [path, file(path, source)])).values()]
+  }
+  const libraries = `/usr/lib/${(await readdir(join(rootfs, 'usr/lib'))).find((name) => name.endsWith('-linux-gnu'))}`
+  const extensions = (await readdir(join(rootfs, libraries, 'xtables'))).map((name) => `${libraries}/xtables/${name}`)
+  const multi = '/usr/sbin/xtables-nft-multi'
+  const xtables = await realpath(join(rootfs, multi))
+  const iptables = ['iptables', 'ip6tables'].flatMap((name) =>
+    ['', '-save', '-restore'].map((end) => file(`/usr/sbin/${name}${end}`, xtables)),
+  )
+  const tools = [multi, '/usr/sbin/nft', '/usr/sbin/conntrack', '/etc/protocols', '/etc/services', `${libraries}/libm.so.6`]
+  return [
+    ...['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'].map((name) => ({
+      reference: `registry.k8s.io/${name}:v${version}`,
+      files: [program(name)],
+    })),
+    {
+      reference: `registry.k8s.io/kube-proxy:v${version}`,
+      files: [program('kube-proxy'), ...iptables, ...(await debian(...tools, ...extensions))],
+    },
+    { reference: 'registry.k8s.io/etcd:3.6.5-0', files: ['etcd', 'etcdctl', 'etcdutl'].map((name) => file(`/usr/local/bin/${name}`)) },
+    { reference: 'registry.k8s.io/coredns/coredns:v1.12.1', files: [file('/coredns')], entrypoint: ['/coredns'] },
+    { reference: 'registry.k8s.io/pause:3.10.1', files: [file('/pause')], entrypoint: ['/pause'], user: '65535:65535' },
+    {
+      reference: 'registry.example/podnet:1.0',
+      files: [program('kubectl'), ...(await debian('/bin/sh', '/bin/ip', '/bin/mv', '/bin/sleep'))],
+    },
+    { reference: 'registry.example/shop:1.0', files: [file('/agnhost'), ...(await debian('/bin/sh', '/usr/bin/curl'))] },
+  ]
+}
+
+/** What the Debian packages of Kubernetes and containerd install. */
+const installPackages = async (layer: string, kubernetes: string, { binaries }: Bundle): Promise<void> => {
+  const own = (name: string): string => packageFile(`test/foreign/files/${name}`)
+  const files = [
+    ...['kubeadm', 'kubelet', 'kubectl'].map((name) => [`usr/bin/${name}`, join(kubernetes, name)]),
+    ...['containerd', 'containerd-shim-runc-v2', 'ctr', 'runc'].map((name) => [`usr/bin/${name}`, binaries[name]]),
+    ...['bridge', 'host-local', 'loopback', 'portmap'].map((name) => [`opt/cni/bin/${name}`, binaries[name]]),
+    ...['kubelet.service', 'containerd.service'].map((name) => [`usr/lib/systemd/system/${name}`, own(name)]),
+    ['usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf', own('10-kubeadm.conf')],
+  ]
+  for (const [path = '', source = ''] of files) {
+    await mkdir(dirname(join(layer, path)), { recursive: true })
+    await copyFile(source, join(layer, path))
+  }
+}
+
+/**
+ * What machines boot from: a `node` has the packages, the others have Debian alone. No machine can pull, so a `node` and a `spare` one have
+ * all images in /var/lib/containerd, also that of a drill's probe.
+ */
+export const machineImages = async (): Promise<Record<'node' | 'spare' | 'balancer', LabImage>> => {
+  const bundle = await ensureBundle({ kubernetesVersion: defaults.kubernetesVersion, source: 'auto', emit: () => undefined })
+  const { rootfs = '', binaries } = bundle
+  const kubernetes = await kubernetesPrograms()
+  const recipe = ['../programs.ts', 'kubelet.service', 'containerd.service', '10-kubeadm.conf'].map(ownersFile)
+  const dir = await testCache.produce(`kubeadm-${keyOf(recipe, rootfs, binaries)}`, async (out) => {
+    await mkdir(join(out, 'empty'))
+    await installPackages(join(out, 'layer'), kubernetes, bundle)
+    const { signal } = new AbortController()
+    const archive = join(out, 'image.tar')
+    await withImageStore(
+      out,
+      (name) => binaries[name] ?? '',
+      signal,
+      async (add) => {
+        for (const image of await imagesOf(kubernetes, bundle, rootfs)) {
+          await writeImage(archive, image)
+          await add(archive, signal)
+        }
+        for (const image of bundle.images) if (image.reference.includes('/agnhost:')) await add(image.archive, signal)
+      },
+    )
+    await rm(archive)
+  })
+  const balancer = { rootfs, layer: join(dir, 'empty'), containerd: join(dir, 'empty'), digest: 'nothing' }
+  const spare = { ...balancer, containerd: join(dir, 'root') }
+  return { balancer, spare, node: { ...spare, layer: join(dir, 'layer') } }
+}
