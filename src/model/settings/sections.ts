@@ -3,6 +3,7 @@ import { addonSettings } from './addons.js'
 import { controlPlaneSettings } from './control-plane.js'
 import { egressSettings } from './egress.js'
 import { etcdSettings } from './etcd.js'
+import { keepSettings, machineKeepSettings } from './keep.js'
 import { machineSettings } from './machine.js'
 import { endpointNameSettings, zoneSubnetSettings } from './names.js'
 import { dnsSettings, machineNodeSettings, nodeSettings } from './nodes.js'
@@ -21,6 +22,7 @@ export const sections = {
     ...egressSettings,
     ...nodeSettings,
     ...addonSettings,
+    ...keepSettings,
   },
   endpoint: {
     ...endpointNameSettings,
@@ -41,6 +43,7 @@ export const sections = {
   machine: {
     ...machineSettings,
     ...machineNodeSettings,
+    ...machineKeepSettings,
   },
 } satisfies Record<string, Record<string, z.ZodOptional>>
 

@@ -1,0 +1,44 @@
+import { z } from 'zod'
+import { text } from './kinds.js'
+
+const flag = (description: string): z.ZodOptional<z.ZodBoolean> => z.boolean().meta({ description, default: false }).optional()
+
+export const machineKeepSettings = {
+  keep: z
+    .strictObject({
+      kubelet: z
+        .string()
+        .regex(/^(\/[\w.+-]+)+$/, 'an absolute path of letters, digits and ._+-')
+        .meta({ description: 'Path of the kubelet program that runs on this machine.' }),
+      cgroupDriver: z.enum(['systemd', 'cgroupfs']).meta({ description: 'The cgroup driver of its kubelet and its containerd.' }),
+      serverTLSBootstrap: flag('The kubelet requests its serving certificate from the cluster, instead of signing it itself.'),
+      apiOnAllAddresses: flag('Its API server listens on all addresses of the machine, unless a load balancer there needs the same port.'),
+    })
+    .meta({
+      description:
+        'Written by quorate adopt: containerd, the network plugins, the kubelet program and its serving certificate stay as they are. quorate upgrade ends this, and drains the node.',
+    })
+    .optional(),
+}
+
+export const keepSettings = {
+  keep: z
+    .strictObject({
+      unverifiedKubelets: flag('API servers do not verify the serving certificates of kubelets. The same holds while any machine has keep.'),
+      kubeProxy: z
+        .strictObject({
+          mode: z.enum(['iptables', 'ipvs']).meta({ description: 'The mode of kube-proxy, instead of nftables.' }),
+          image: text('An image of kube-proxy that has the programs for this mode. New nodes pull it.'),
+        })
+        .meta({ description: 'kube-proxy keeps its mode and its image. quorate upgrade ends this.' })
+        .optional(),
+      etcdImage: z
+        .string()
+        .regex(/^\S+:v?3\.\d+\.\d+[\w.-]*$/, 'an image whose tag begins with the version of etcd')
+        .meta({ description: 'The image of etcd, used while its version is newer than that of quorate.' })
+        .optional(),
+      corefile: flag('quorate leaves the ConfigMap coredns to you.'),
+    })
+    .meta({ description: 'Written by quorate adopt: what stays as it was in a cluster that kubeadm built.' })
+    .optional(),
+}
