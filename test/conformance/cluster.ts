@@ -11,7 +11,11 @@ const workers = ['w-1', 'w-2']
 /** Nodes pull the test images from this registry. It runs on each of them, because containerd needs no certificate for localhost. */
 export const registry = { host: 'localhost:5100', port: 5100 }
 
+/** Without settings for this registry, a lab machine would ask the mirror on this computer. */
+const settings = `/etc/containerd/certs.d/${registry.host}`
+
 const startRegistry = `rm -rf /var/registry && mkdir /var/registry && tar -x -C /var/registry &&
+mkdir -p ${settings} && echo 'server = "http://${registry.host}"' >${settings}/hosts.toml &&
 systemd-run --quiet --unit=test-registry /var/registry/server fake-registry-server --port ${registry.port}`
 
 export interface TestCluster {
