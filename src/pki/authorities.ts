@@ -1,4 +1,4 @@
-import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto'
+import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { access, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pemBlocks } from '../base/pem.js'
@@ -7,6 +7,7 @@ import type { Cluster } from '../model/cluster.js'
 import { problemError } from '../model/problem.js'
 import { readEncryption, sharedText } from '../render/encryption.js'
 import { type KeyPair, makeAuthority, makeSigningKey } from './issue.js'
+import { sameKey } from './same-key.js'
 import { createDirectory, replaceFile } from './store.js'
 import { userEtcdTls } from './user-etcd.js'
 
@@ -24,6 +25,8 @@ export const authorityNames = Object.keys(commonNames) as AuthorityName[]
 export interface Authority extends KeyPair {
   /** Key pairs that are trusted too. Empty, except while the authority is replaced (rotation.ts). */
   others: readonly KeyPair[]
+  /** Certificates without a key in the same file, such as the root above an intermediate authority. */
+  keyless: readonly string[]
 }
 
 export interface Authorities {
@@ -38,11 +41,12 @@ export interface Authorities {
 }
 
 /** Certificates for programs that verify others. Their order does not depend on which authority signs. */
-export const trustedBy = ({ cert, others }: Authority): string => [cert, ...others.map((one) => one.cert)].sort().join('')
+export const trustedBy = ({ cert, others, keyless }: Authority): string =>
+  [cert, ...others.map((one) => one.cert), ...keyless].sort().join('')
 
 /** Certificates and keys for programs that sign: they use the first of each file. */
-export const signingFiles = ({ cert, key, others }: Authority): KeyPair => ({
-  cert: [cert, ...others.map((one) => one.cert)].join(''),
+export const signingFiles = ({ cert, key, others, keyless }: Authority): KeyPair => ({
+  cert: [cert, ...others.map((one) => one.cert), ...keyless].join(''),
   key: [key, ...others.map((one) => one.key)].join(''),
 })
 
@@ -127,13 +131,10 @@ export const readAuthorities = async (dir: string): Promise<Authorities> => {
   const readPairs = async (file: string, keyFile: string, belongs: (text: string, key: string) => boolean): Promise<Authority> => {
     const path = authorityPath(dir, file)
     const [texts, keys] = [pemBlocks(await read(file)), pemBlocks(await read(keyFile))]
-    const [first, ...others] = texts.map((cert) => {
-      const key = parse(path, () => keys.find((one) => belongs(cert, one)))
-      if (key === undefined) throw problemError('authorities-damaged', { path, reason: 'its key belongs to another certificate' })
-      return { cert, key }
-    })
+    const [first, ...rest] = texts.map((cert) => ({ cert, key: parse(path, () => keys.find((one) => belongs(cert, one))) ?? '' }))
     if (!first) throw problemError('authorities-damaged', { path, reason: 'it is not a valid PEM file' })
-    return { ...first, others }
+    if (!first.key) throw problemError('authorities-damaged', { path, reason: 'its key belongs to another certificate' })
+    return { ...first, others: rest.filter(({ key }) => key), keyless: rest.flatMap(({ cert, key }) => (key ? [] : [cert])) }
   }
   const certificates = {} as Record<AuthorityName, Authority>
   for (const name of authorityNames) {
@@ -141,7 +142,7 @@ export const readAuthorities = async (dir: string): Promise<Authorities> => {
       new X509Certificate(cert).checkPrivateKey(createPrivateKey(key)),
     )
   }
-  const account = signingFiles(await readPairs('sa.pub', 'sa.key', (pub, key) => createPublicKey(key).equals(createPublicKey(pub))))
+  const account = signingFiles(await readPairs('sa.pub', 'sa.key', (pub, key) => sameKey(key, pub)))
   const crossSigned = await readOptional(authorityPath(dir, crossSignedName))
   return { certificates, crossSigned, serviceAccount: { key: account.key, pub: account.cert } }
 }

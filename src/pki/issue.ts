@@ -13,10 +13,11 @@ import { isIP } from 'node:net'
 import { promisify } from 'node:util'
 import type { AlgorithmIdentifier, Extension, Name, SubjectPublicKeyInfo } from '@peculiar/asn1-x509'
 import { lifetimes } from '../config/lifetimes.js'
+import { signatureOf } from './signature.js'
 import type { Subject } from './subjects.js'
 import { splitNames } from './subjects.js'
 
-/** A certificate and its private key, both PEM; the key is PKCS#8. */
+/** A certificate and its private key, both PEM. quorate's own keys are PKCS#8. */
 export interface KeyPair {
   cert: string
   key: string
@@ -57,7 +58,6 @@ const serialNumber = (): ArrayBuffer => {
 
 const wholeSeconds = (ms: number): Date => new Date(Math.floor(ms / 1000) * 1000)
 
-const ecdsaWithSha256 = '1.2.840.10045.4.3.2'
 const organizationName = '2.5.4.10'
 const commonNameType = '2.5.4.3'
 
@@ -78,7 +78,9 @@ interface Content {
 
 /** Signs a certificate. Returns it as PEM. */
 const certify = (x: Structures, { notBefore, notAfter, publicKey, extensions, ...names }: Content, key: KeyObject): string => {
-  const algorithm: AlgorithmIdentifier = new x.AlgorithmIdentifier({ algorithm: ecdsaWithSha256 })
+  const { hash, ...identifier } = signatureOf(key) ?? {}
+  if (hash === undefined) throw new Error(`a key of the type ${key.asymmetricKeyType} cannot sign certificates for Kubernetes`)
+  const algorithm: AlgorithmIdentifier = new x.AlgorithmIdentifier(identifier)
   const tbsCertificate = new x.TBSCertificate({
     version: x.Version.v3,
     serialNumber: serialNumber(),
@@ -89,17 +91,21 @@ const certify = (x: Structures, { notBefore, notAfter, publicKey, extensions, ..
     ...names,
   })
   const tbsCertificateRaw = x.AsnConvert.serialize(tbsCertificate)
-  const signature = sign('sha256', Buffer.from(tbsCertificateRaw), key)
+  const signature = sign(hash, Buffer.from(tbsCertificateRaw), key)
   const signatureValue = new Uint8Array(signature).buffer
   const certificate = new x.Certificate({ tbsCertificate, tbsCertificateRaw, signatureAlgorithm: algorithm, signatureValue })
   return new X509Certificate(new Uint8Array(x.AsnConvert.serialize(certificate))).toString()
 }
 
-/** A key pair without a certificate, for service account tokens. Both keys are PEM. */
-export const makeSigningKey = async (): Promise<{ key: string; pub: string }> => {
-  const { publicKey, privateKey } = await generate()
-  const pub = createPublicKey({ key: publicKey, type: 'spki', format: 'der' }).export({ type: 'spki', format: 'pem' })
-  return { key: privateKey, pub: pub.toString() }
+/**
+ * A key pair without a certificate, for service account tokens. Both keys are PEM. The successor of an RSA key is one too, because services
+ * outside the cluster may accept only its kind of signature.
+ */
+export const makeSigningKey = async (previous?: string): Promise<{ key: string; pub: string }> => {
+  const modulusLength = previous && createPublicKey(previous).asymmetricKeyDetails?.modulusLength
+  const rsa = modulusLength && (await promisify(generateKeyPair)('rsa', { modulusLength })).privateKey
+  const key = rsa ? rsa.export({ type: 'pkcs8', format: 'pem' }).toString() : (await generate()).privateKey
+  return { key, pub: createPublicKey(key).export({ type: 'spki', format: 'pem' }).toString() }
 }
 
 const keyIdentifierOf = ({ subjectPublicKey }: SubjectPublicKeyInfo): ArrayBuffer =>
@@ -142,25 +148,40 @@ export const makeAuthority = async (commonName: string, nowMs: number): Promise<
 
 /** The parts of a certificate that others refer to. */
 const read = (x: Structures, certificate: string) => {
-  const { subject, validity, subjectPublicKeyInfo } = x.AsnConvert.parse(new X509Certificate(certificate).raw, x.Certificate).tbsCertificate
-  return { name: subject, notBefore: validity.notBefore.getTime(), notAfter: validity.notAfter.getTime(), publicKey: subjectPublicKeyInfo }
+  const { tbsCertificate } = x.AsnConvert.parse(new X509Certificate(certificate).raw, x.Certificate)
+  const { subject: name, validity, subjectPublicKeyInfo: publicKey, extensions = [] } = tbsCertificate
+  const extension = (id: string): Extension | undefined => extensions.find(({ extnID }) => extnID === id)
+  return { name, notBefore: validity.notBefore.getTime(), notAfter: validity.notAfter.getTime(), publicKey, extension }
+}
+
+/** What the issuer of an authority forbids: certificates for other names than some, and further authorities below it. */
+export const limitsOf = async (certificate: string): Promise<{ names: boolean; authorities: boolean }> => {
+  const x = await load()
+  const { extension } = read(x, certificate)
+  const basic = extension(x.id_ce_basicConstraints)
+  return {
+    names: extension(x.id_ce_nameConstraints) !== undefined,
+    authorities: basic !== undefined && x.AsnConvert.parse(basic.extnValue, x.BasicConstraints).pathLenConstraint === 0,
+  }
 }
 
 /**
  * Issues the certificate of an authority again, with the same key and subject, but a later end. So all certificates that it has signed are
  * valid under both. It begins when the first one did, because a clock in the future must not create one that is not valid yet. `uri` is
- * added to its names.
+ * added to its names. It keeps its key identifier, to which its certificates refer, and its limits. An intermediate authority signs itself.
  */
 export const issueAgain = async (authority: KeyPair, commonName: string, uri: string, nowMs: number): Promise<string> => {
   const x = await load()
-  const { name, notBefore, publicKey } = read(x, authority.cert)
+  const { name, notBefore, publicKey, extension } = read(x, authority.cert)
   const content = {
     subject: name,
     issuer: name,
     notBefore,
     notAfter: wholeSeconds(nowMs + lifetimes.authorityMs),
     publicKey,
-    extensions: authorityExtensions(x, commonName, publicKey, [uri]),
+    extensions: authorityExtensions(x, commonName, publicKey, [uri]).map(
+      (one) => (one.extnID !== x.id_ce_subjectAltName && extension(one.extnID)) || one,
+    ),
   }
   return certify(x, content, createPrivateKey(authority.key))
 }
@@ -178,7 +199,7 @@ export const crossSign = async (successor: string, commonName: string, previous:
     notBefore: next.notBefore,
     notAfter: new Date(Math.min(next.notAfter.getTime(), signer.notAfter.getTime())),
     publicKey: next.publicKey,
-    extensions: [...authorityExtensions(x, commonName, next.publicKey), signer.keyIdentifier],
+    extensions: [...authorityExtensions(x, commonName, next.publicKey), ...signer.keyIdentifier],
   }
   return certify(x, content, signer.key)
 }
@@ -186,11 +207,15 @@ export const crossSign = async (successor: string, commonName: string, previous:
 /** Signing data of one authority. */
 const signerOf = (x: Structures, authority: KeyPair) => {
   const issuer = read(x, authority.cert)
-  const keyIdentifier = new x.AuthorityKeyIdentifier({ keyIdentifier: new x.KeyIdentifier(keyIdentifierOf(issuer.publicKey)) })
+  // Programs derive it from the key in different ways, or leave it out. OpenSSL finds no issuer for another one than the authority's.
+  const own = issuer.extension(x.id_ce_subjectKeyIdentifier)
+  const keyIdentifier = own && new x.KeyIdentifier(x.AsnConvert.parse(own.extnValue, x.SubjectKeyIdentifier).buffer)
   return {
     ...issuer,
     key: createPrivateKey(authority.key),
-    keyIdentifier: x.extension(x.id_ce_authorityKeyIdentifier, false, keyIdentifier),
+    keyIdentifier: keyIdentifier
+      ? [x.extension(x.id_ce_authorityKeyIdentifier, false, new x.AuthorityKeyIdentifier({ keyIdentifier }))]
+      : [],
   }
 }
 
@@ -222,7 +247,7 @@ export const issueLeaf = async (subject: Leaf, authority: KeyPair, nowMs: number
       x.extension(x.id_ce_basicConstraints, true, new x.BasicConstraints({ cA: false })),
       x.extension(x.id_ce_keyUsage, true, new x.KeyUsage(x.KeyUsageFlags.digitalSignature | x.KeyUsageFlags.keyEncipherment)),
       x.extension(x.id_ce_extKeyUsage, false, new x.ExtendedKeyUsage(usages)),
-      signer.keyIdentifier,
+      ...signer.keyIdentifier,
       ...(all.length > 0 ? [x.extension(x.id_ce_subjectAltName, false, new x.SubjectAlternativeName(all))] : []),
     ],
   }

@@ -15,7 +15,7 @@ export const renewAuthorities = async (dir: string, withinMs: number, nowMs: num
   const { certificates } = await readAuthorities(dir)
   const renewed: string[] = []
   for (const name of authorityNames) {
-    const { others, ...signing } = certificates[name]
+    const { others, keyless, ...signing } = certificates[name]
     const pairs: KeyPair[] = [signing, ...others]
     const latest = await Promise.all(
       pairs.map((pair) =>
@@ -26,7 +26,7 @@ export const renewAuthorities = async (dir: string, withinMs: number, nowMs: num
     )
     if (latest.every((cert, i) => cert === pairs[i]?.cert)) continue
     await keepInRotation(dir, name, new Map(pairs.map(({ cert }, i) => [cert, latest[i] ?? cert])))
-    await replaceFile(authorityPath(dir, `${name}.crt`), latest.join(''))
+    await replaceFile(authorityPath(dir, `${name}.crt`), [...latest, ...keyless].join(''))
     renewed.push(commonNames[name])
   }
   return renewed

@@ -1,4 +1,4 @@
-import { createPublicKey, type KeyObject, X509Certificate } from 'node:crypto'
+import { createPublicKey, X509Certificate } from 'node:crypto'
 import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { z } from 'zod'
@@ -6,6 +6,7 @@ import { pemBlocks } from '../base/pem.js'
 import { parseRecord } from '../config/record.js'
 import { type AuthorityName, authorityNames, authorityPath, commonNames, crossSignedName } from './authorities.js'
 import { crossSign, type KeyPair, makeAuthority, makeSigningKey } from './issue.js'
+import { sameKey } from './same-key.js'
 import { replaceFile } from './store.js'
 
 /**
@@ -33,9 +34,9 @@ const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(() 
 const certificatePath = (dir: string, name: RotationName): string => authorityPath(dir, name === 'sa' ? 'sa.pub' : `${name}.crt`)
 const certificatesOf = async (dir: string, name: RotationName): Promise<string[]> =>
   pemBlocks(await readFile(certificatePath(dir, name), 'utf8'))
-const make = async (name: RotationName, nowMs: number): Promise<KeyPair> => {
+const make = async (name: RotationName, previous: string | undefined, nowMs: number): Promise<KeyPair> => {
   if (name !== 'sa') return makeAuthority(commonNames[name], nowMs)
-  const { pub, key } = await makeSigningKey()
+  const { pub, key } = await makeSigningKey(previous)
   return { cert: pub, key }
 }
 
@@ -68,7 +69,12 @@ export const endRotation = (dir: string): Promise<void> => rm(recordPath(dir), {
 /** Names with previous and new keys: the rotation was begun here or by another operator, and has not ended. */
 export const namesInRotation = async (dir: string): Promise<RotationName[]> => {
   const names = [...authorityNames, 'sa'] as const
-  const counts = await Promise.all(names.map(async (name) => (await certificatesOf(dir, name)).length))
+  const counts = await Promise.all(
+    names.map(async (name) => {
+      const keys = pemBlocks(await readFile(authorityPath(dir, `${name}.key`), 'utf8'))
+      return (await certificatesOf(dir, name)).filter((one) => keys.some((key) => sameKey(key, one))).length
+    }),
+  )
   return names.filter((_, i) => (counts[i] ?? 0) > 1)
 }
 
@@ -101,7 +107,7 @@ const enter: Record<RotationPhase, Enter> = {
   trust: async (dir, name, former, nowMs) => {
     const certificates = await certificatesOf(dir, name)
     if (!certificates.every((one) => former.has(one))) return false
-    const made = await make(name, nowMs)
+    const made = await make(name, certificates[0], nowMs)
     const keyPath = authorityPath(dir, `${name}.key`)
     await replaceFile(keyPath, (await readFile(keyPath, 'utf8')) + made.key)
     await replaceFile(certificatePath(dir, name), [...certificates, made.cert].join(''))
@@ -123,19 +129,17 @@ const enter: Record<RotationPhase, Enter> = {
     if (left.length < certificates.length) await replaceFile(certificatePath(dir, name), left.join(''))
     const keyPath = authorityPath(dir, `${name}.key`)
     const keys = pemBlocks(await readFile(keyPath, 'utf8'))
-    const used = keys.filter((key) => left.some((one) => belongsTo(key, one)))
+    const used = keys.filter((key) => left.some((one) => sameKey(key, one)))
     if (used.length < keys.length) await replaceFile(keyPath, used.join(''))
     return left.length < certificates.length
   },
 }
 
-const belongsTo = (key: string, certificate: string): boolean => createPublicKey(key).equals(createPublicKey(certificate))
-
 const writeCrossSigned = async (dir: string, next: string, signing: string): Promise<void> => {
   const path = authorityPath(dir, crossSignedName)
   const keys = pemBlocks(await readFile(authorityPath(dir, 'ca.key'), 'utf8'))
-  const key = keys.find((one) => belongsTo(one, signing)) ?? ''
-  const earlier = pemBlocks(await read(path)).filter((one) => !createPublicKey(one).equals(createPublicKey(next)))
+  const key = keys.find((one) => sameKey(one, signing)) ?? ''
+  const earlier = pemBlocks(await read(path)).filter((one) => !sameKey(one, next))
   await replaceFile(path, [await crossSign(next, commonNames.ca, { cert: signing, key }), ...earlier].join(''))
 }
 
@@ -144,9 +148,9 @@ const writeCrossSigned = async (dir: string, next: string, signing: string): Pro
  * it. All parameters are PEM texts with one or more certificates.
  */
 export const isSuccessor = (current: string, crossSigned: string, former: string): boolean => {
-  const keys: KeyObject[] = pemBlocks(former).map((one) => createPublicKey(one))
+  const keys = pemBlocks(former)
   // The latest is first, and the key of the next one signed it.
   for (const one of pemBlocks(crossSigned).reverse())
-    if (keys.some((key) => new X509Certificate(one).verify(key))) keys.push(createPublicKey(one))
-  return pemBlocks(current).some((one) => keys.some((key) => key.equals(createPublicKey(one))))
+    if (keys.some((key) => new X509Certificate(one).verify(createPublicKey(key)))) keys.push(one)
+  return pemBlocks(current).some((one) => keys.some((key) => sameKey(key, one)))
 }

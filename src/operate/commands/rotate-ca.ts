@@ -4,6 +4,8 @@ import type { CheckResult } from '../../model/check.js'
 import type { ClientFigures } from '../../model/event.js'
 import { type Problem, problem, problemError } from '../../model/problem.js'
 import { type CertificateFile, certificateFilesOn } from '../../observe/certificate-files.js'
+import { readCertificate } from '../../pki/authorities.js'
+import { limitsOf } from '../../pki/issue.js'
 import {
   beginRotation,
   endRotation,
@@ -83,6 +85,10 @@ export const planRotation = async (
     const authorities = (Object.keys(names) as Replaceable[]).filter((name) => open[names[name]])
     if (only && authorities.join() !== only) throw problemError('rotation-unfinished', { names: authorities.join(', ') })
     return { cluster: cluster.name, authorities, continues: true }
+  }
+  if ((only ?? 'kubernetes') === 'kubernetes' && (await limitsOf((await readCertificate(state.pki)) ?? '')).authorities) {
+    const reason = 'its authority may not sign a successor (pathlen:0), so running pods would no longer accept the API servers'
+    throw problemError('authorities-not-replaceable', { cluster: cluster.name, reason })
   }
   // Pods need some time to get tokens of a new key, so that is a change of its own.
   const all: Replaceable[] = cluster.etcd.external ? ['kubernetes', 'front-proxy'] : ['kubernetes', 'etcd', 'front-proxy']
