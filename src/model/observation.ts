@@ -13,6 +13,17 @@ export interface TlsFiles {
   key: string
 }
 
+export interface ObservedProxy extends StartedBy {
+  kind: 'haproxy' | 'nginx'
+  config: string
+  /** haproxy's stats socket, if it has one. */
+  socket?: string
+  /** The backend of the API servers, and the machine of each of its servers by the server's name. */
+  backend?: { name: string; servers: Record<string, string> }
+  /** The kind of its check of the API servers, as `doctor` reads it. Absent = it has none. */
+  check?: 'connect' | 'hello' | 'handshake' | 'http' | 'custom'
+}
+
 /** Where the programs of a machine are. A program that the machine does not have is absent. */
 export interface ObservedMachine {
   /** Why quorate could not log in. Such a machine has its roles and no further facts. */
@@ -24,8 +35,7 @@ export interface ObservedMachine {
   scheduler?: StartedBy
   kubelet?: StartedBy
   etcd?: StartedBy & { name: string; clientUrl: string; peerUrl: string; dataDir: string }
-  /** `socket`: haproxy's stats socket, if it has one. */
-  proxy?: StartedBy & { kind: 'haproxy' | 'nginx'; config: string; socket?: string }
+  proxy?: ObservedProxy
   keepalived?: StartedBy & { config: string }
 }
 
@@ -39,6 +49,8 @@ export interface ObservedFinding {
   consequence: string
   /** The faults of a drill that show it. */
   faults: string[]
+  /** The longest outage by fault; null = until repaired. */
+  outageMs?: Record<string, number | null>
 }
 
 /**
