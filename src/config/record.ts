@@ -59,6 +59,7 @@ const ssh = record<SshAccess>({
   port: number.optional(),
   identityFile: text.optional(),
   knownHostsFile: text.optional(),
+  jump: text.optional(),
 })
 
 export const machineRecord = record<MachineSpec>({

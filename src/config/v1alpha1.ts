@@ -1,5 +1,6 @@
 import { z } from 'zod'
 import { balancerKinds, labSystems, roles, type TimingName, timingNames } from '../model/cluster.js'
+import { jumpPattern } from '../model/login.js'
 import { address, flags, localPath, port, prefixedVersions, text } from '../model/settings/kinds.js'
 import { sections } from '../model/settings/sections.js'
 import { defaults } from './defaults.js'
@@ -14,6 +15,11 @@ const ssh = (description: string) =>
       port: port('Port of the SSH server; absent = as for the command ssh.').optional(),
       identityFile: localPath('Private key file, relative to this file; absent = the keys of ssh_config and the agent.').optional(),
       knownHostsFile: localPath('File with trusted host keys, relative to this file; absent = your known_hosts.').optional(),
+      jump: z
+        .string()
+        .regex(jumpPattern, 'USER@HOST, with :PORT if it is not 22')
+        .meta({ description: 'Jump host (bastion), as for `ssh -J`; absent = as for the command ssh.' })
+        .optional(),
     })
     .meta({ description })
 

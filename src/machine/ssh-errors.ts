@@ -14,7 +14,9 @@ export const connectionError = (t: SshLogin, stderr: string, command: string, st
   const said = /^nsenter: cannot open/m.test(stderr) ? 'its lab is not running' : lastLine(stderr) || 'ssh printed no error'
   const data = { address: t.address, user: t.user, port: t.port, said }
   const where = { machine: t.name }
-  if (/No \S+ host key is known for/.test(stderr)) return problemError('host-key-unknown', data, where)
+  const unknown = /No \S+ host key is known for (\S+)/.exec(stderr)?.[1]
+  if (unknown && t.jump) return problemError('host-key-unknown-behind-jump', { ...data, unknown, jump: t.jump }, where)
+  if (unknown) return problemError('host-key-unknown', data, where)
   if (/Host key verification failed|REMOTE HOST IDENTIFICATION/.test(stderr)) return problemError('host-key-changed', data, where)
   // An agent with many keys can exceed MaxAuthTries. ssh prints nothing if the host ends the login, for example without a common algorithm.
   if (/Permission denied|Too many authentication failures/.test(stderr) || (!started && stderr.trim() === ''))
@@ -47,11 +49,13 @@ export const needsSudo = (t: SshLogin, stderr: string): ProblemError | undefined
 }
 
 export const isConnectionError = (error: unknown): error is ProblemError =>
-  error instanceof ProblemError && /^Q300[3-8]$/.test(error.problem.code)
+  error instanceof ProblemError &&
+  (/^Q300[3-8]$/.test(error.problem.code) || error.problem.code === problemCodes['host-key-unknown-behind-jump'])
 
 const refusals: readonly ProblemName[] = [
   'host-key-changed',
   'host-key-unknown',
+  'host-key-unknown-behind-jump',
   'ssh-address-of-other-host',
   'ssh-login-refused',
   'ssh-port-closed',

@@ -22,6 +22,7 @@ export const sshMachineOf = (machine: MachineSpec, rest: Omit<SshTarget, 'name' 
     ...destinationOf(machine),
     ...(machine.ssh?.user === undefined ? {} : { user: machine.ssh.user }),
     ...(machine.ssh?.port === undefined ? {} : { port: machine.ssh.port }),
+    ...(machine.ssh?.jump === undefined ? {} : { jump: machine.ssh.jump }),
     ...rest,
     ...(identityFile ? { identityFile } : {}),
     ...(knownHostsFile ? { knownHostsFile } : {}),

@@ -14,14 +14,16 @@ export interface SshLogin {
    * work.
    */
   isBehindProxy: boolean
+  /** The jump hosts that were given to quorate. */
+  jump?: string
 }
 
-const settingIn = (output: string, key: string): string | undefined => new RegExp(`^${key} (.+)$`, 'm').exec(output)?.[1]
+export const settingIn = (output: string, key: string): string | undefined => new RegExp(`^${key} (.+)$`, 'm').exec(output)?.[1]
 
 /** Runs `ssh -G`, which evaluates ssh_config without a connection. Lab machines do not use ssh_config. */
 export const loginOf = async (target: SshTarget): Promise<SshLogin> => {
-  const { name, address, user = userInfo().username, port = 22 } = target
-  const asFile = { name, address, user, port, isBehindProxy: false }
+  const { name, address, user = userInfo().username, port = 22, jump } = target
+  const asFile = { name, address, user, port, isBehindProxy: jump !== undefined, ...(jump ? { jump } : {}) }
   if (target.configFile === 'none') return asFile
   const { exit, stdout } = await runProcess(sshArgv({ ...target, prefix: [] }, ['-G']), { timeoutMs: 10_000, allowFailure: true })
   // If ssh rejects its configuration, the first command reports the error.

@@ -1,4 +1,5 @@
 import { sha256 } from '../base/sha256.js'
+import { pasteable } from './process.js'
 
 export interface SshTarget {
   name: string
@@ -14,6 +15,8 @@ export interface SshTarget {
   identityFile?: string
   /** File with trusted host keys. Absent = the user's own known_hosts. */
   knownHostsFile?: string
+  /** Jump hosts, as for `ssh -J`. */
+  jump?: string
   /** Folder for control sockets (control-dir.ts). Created on first use. */
   controlDir: string
   /** How long an unused connection stays open; default 120 s. */
@@ -40,8 +43,35 @@ export interface SshTarget {
  * login.
  */
 export const controlPathOf = (t: SshTarget): string => {
-  const who = JSON.stringify([t.name, t.address, t.user, t.port, t.identityFile, t.knownHostsFile, t.prefix, t.connection])
+  const who = JSON.stringify([
+    t.name,
+    t.address,
+    t.user,
+    t.port,
+    t.identityFile,
+    t.knownHostsFile,
+    t.prefix,
+    t.connection,
+    ...(t.jump ? [t.jump] : []),
+  ])
   return `${t.controlDir}/${sha256(who).slice(0, 12)}`
+}
+
+/** Unlike ProxyJump, this passes the key, the trusted host keys and the ban on prompts to the last jump host. */
+const proxyCommand = ({ identityFile, knownHostsFile, configFile }: SshTarget, jump: string, seconds: number): string => {
+  const hops = jump.split(',')
+  const last = hops.pop()
+  const options = [
+    'BatchMode=yes',
+    'StrictHostKeyChecking=yes',
+    `ConnectTimeout=${seconds}`,
+    'LogLevel=ERROR',
+    ...(hops.length > 0 ? [`ProxyJump=${hops.join(',')}`] : []),
+    ...(knownHostsFile ? [`UserKnownHostsFile=${knownHostsFile}`, 'GlobalKnownHostsFile=/dev/null'] : []),
+    ...(identityFile ? [`IdentityFile=${identityFile}`] : []),
+  ]
+  const words = pasteable(['ssh', ...(configFile ? ['-F', configFile] : []), ...options.flatMap((one) => ['-o', one])])
+  return `ProxyCommand=${words.replaceAll('%', '%%')} -W '[%h]:%p' ${pasteable([`ssh://${last}`])}`
 }
 
 /** The ssh command line up to the host. Unknown host keys are rejected, and ssh never prompts for a password. */
@@ -63,6 +93,7 @@ export const sshArgv = (t: SshTarget, extra: readonly string[] = []): [string, .
     ...(t.options ?? []),
     ...(t.knownHostsFile ? [`UserKnownHostsFile=${t.knownHostsFile}`, 'GlobalKnownHostsFile=/dev/null'] : []),
     ...(t.identityFile ? [`IdentityFile=${t.identityFile}`, 'IdentitiesOnly=yes'] : []),
+    ...(t.jump ? [proxyCommand(t, t.jump, seconds)] : []),
   ]
   const port = t.port === undefined ? [] : ['-p', String(t.port)]
   const user = t.user === undefined ? [] : ['-l', t.user]

@@ -32,6 +32,8 @@ export interface SshAccess {
   identityFile?: string
   /** File with trusted host keys. Absent = the user's known_hosts. */
   knownHostsFile?: string
+  /** Jump hosts, as for `ssh -J`. Absent = those of ssh_config. */
+  jump?: string
 }
 
 /** A host on which quorate installs components. Its Kubernetes node, if it has one, has the same name. */

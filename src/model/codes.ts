@@ -6,6 +6,7 @@ import { functionCheckCodes } from './codes/check-function.js'
 import { clientCodes } from './codes/client.js'
 import { configCodes } from './codes/config.js'
 import { controlPlaneSettingCodes } from './codes/control-plane-settings.js'
+import { discoveryCodes } from './codes/discovery.js'
 import { drainCodes } from './codes/drain.js'
 import { drillCodes } from './codes/drill.js'
 import { drillRunCodes } from './codes/drill-run.js'
@@ -49,6 +50,7 @@ const entries: Record<ProblemName, CodeEntry> = {
   ...runCodes,
   ...stepCodes,
   ...hostCodes,
+  ...discoveryCodes,
   ...drainCodes,
   ...preflightCodes,
   ...recoveryCodes,

@@ -508,6 +508,14 @@ export const problemCodes = {
   'lock-store-unsupported': 'Q7905',
   'status-file-not-written': 'Q7906',
   'lock-store-unreachable': 'Q7907',
+  'cluster-only-observed': 'Q8301',
+  'cluster-not-observable': 'Q8302',
+  'observed-name-taken': 'Q8303',
+  'cluster-built-by-quorate': 'Q8304',
+  'cluster-not-observed': 'Q8305',
+  'host-not-surveyed': 'Q8306',
+  'kubeconfig-not-usable': 'Q8307',
+  'host-key-unknown-behind-jump': 'Q8308',
 } as const
 
 /** The name of a problem, for example `cluster-locked`. */

@@ -31,7 +31,8 @@ export interface ConnectionOptions {
   cluster: Cluster
   fleet: { dial: Dial }
   adminTls: TlsIdentity
-  etcdTls: TlsIdentity
+  /** Undefined if etcd has no TLS. */
+  etcdTls: TlsIdentity | undefined
   /** Connections to the host cluster of a hosted control plane. */
   host?: Connections
 }
@@ -91,9 +92,10 @@ export const openConnections = ({ cluster, fleet, adminTls, etcdTls, host }: Con
   )
   const { address, port } = cluster.endpoint
   const endpoint = new KubernetesClient({ host: address, port, tls: adminTls, dial: dialEndpoint(cluster, dial), deadlineMs: 2000 })
+  const toEtcd = { ...(etcdTls ? { tls: etcdTls } : {}), dial, deadlineMs: 2000 }
   const etcd = etcdTargets(cluster).map(({ machine, host, port }) => ({
     machine,
-    client: new EtcdClient({ host, port, tls: etcdTls, dial, deadlineMs: 2000 }),
+    client: new EtcdClient({ host, port, ...toEtcd }),
   }))
   return {
     apiServers,
@@ -103,7 +105,7 @@ export const openConnections = ({ cluster, fleet, adminTls, etcdTls, host }: Con
     etcd,
     etcdAt: (url) => {
       const { hostname, port } = new URL(url)
-      return new EtcdClient({ host: hostname, port: Number(port) || etcdClientPort, tls: etcdTls, dial, deadlineMs: 2000 })
+      return new EtcdClient({ host: hostname, port: Number(port) || etcdClientPort, ...toEtcd })
     },
     ...(host ? { host: host.anyServer } : {}),
     close: () => {

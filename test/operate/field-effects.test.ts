@@ -132,6 +132,7 @@ const ssh = (path: string): Record<string, Effect> => ({
   [`${path}.user`]: { value: 'admin', text: '"-l","admin"' },
   [`${path}.port`]: { value: 2222, text: '"-p","2222"' },
   [`${path}.identityFile`]: { value: 'other', text: '/other","-o","IdentitiesOnly=yes"' },
+  [`${path}.jump`]: { value: 'me@bastion', text: 'ssh://me@bastion' },
   [`${path}.knownHostsFile`]: { value: 'other', text: 'UserKnownHostsFile=' },
 })
 

@@ -7,6 +7,7 @@ import { readCertificate } from '../../pki/authorities.js'
 import { appliedPath, authorityDigests, intendedPath } from '../../render/identity.js'
 import { openChange, readApplied, readIntended } from '../state/applied.js'
 import { type Applied, parseChange } from '../state/change-record.js'
+import { readObserved } from '../state/observed.js'
 import type { Target } from './place.js'
 
 /** The cluster that owns a machine. Absent fields: none, or not created by quorate. */
@@ -53,7 +54,7 @@ export const ownerIfReached = async (machine: Machine): Promise<Owner | undefine
 
 /** Digests of the cluster's authority, which identify its machines. Empty without keys on this computer. */
 export const ownAuthorities = async ({ state }: Pick<Target, 'state'>): Promise<string[]> =>
-  authorityDigests((await readCertificate(state.pki)) ?? '')
+  authorityDigests((await readObserved(state))?.credentials.api.ca ?? (await readCertificate(state.pki)) ?? '')
 
 export interface Owners {
   /** The machines that have responded. */

@@ -52,7 +52,7 @@ export const targetOf = (given: Cluster, place: Place): Target => {
   return { cluster, lab, fleet: lab?.fleet ?? sshFleet(cluster), state }
 }
 
-const loginFields = ['user', 'port', 'identityFile', 'knownHostsFile'] as const
+const loginFields = ['user', 'port', 'identityFile', 'knownHostsFile', 'jump'] as const
 
 /**
  * A cluster as it runs. Its machines are reached as the current file says. Most settings are common to all machines. So if one changes for all

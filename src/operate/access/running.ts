@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { hostLabOf, listLabs } from '../../lab/lab.js'
 import { labPaths } from '../../lab/paths.js'
 import { problemError } from '../../model/problem.js'
+import { isObserved } from '../state/observed.js'
 import { stateOf, stateRoot } from '../state/state.js'
 import type { Target } from './place.js'
 
@@ -15,8 +16,8 @@ const labRuns = async (cluster: string): Promise<boolean> =>
 const others = async (): Promise<string[]> => {
   const labs = (await listLabs(stateRoot())).filter((name) => existsSync(stateOf(name, 'lab').cluster))
   const running = await Promise.all(labs.map(labRuns))
-  const onHosts = (await readdir(join(stateRoot(), 'clusters')).catch(() => [])).filter((name) =>
-    existsSync(stateOf(name, 'hosts').cluster),
+  const onHosts = (await readdir(join(stateRoot(), 'clusters')).catch(() => [])).filter(
+    (name) => existsSync(stateOf(name, 'hosts').cluster) || isObserved(stateOf(name, 'hosts')),
   )
   return [...new Set([...labs.filter((_, i) => running[i]), ...onHosts.sort()])]
 }

@@ -5,13 +5,11 @@ import { pemBlocks } from '../../base/pem.js'
 import { sha256 } from '../../base/sha256.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
 import { timingOf } from '../../config/timing.js'
-import type { Fleet } from '../../machine/fleet.js'
 import { type Cluster, controlPlanes } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
 import type { Excused } from '../../model/excused.js'
 import type { MachineFacts } from '../../model/observed.js'
 import { problem, problemError } from '../../model/problem.js'
-import { type Connections, openConnections } from '../../observe/connections.js'
 import { observeMachine, unreachableFacts } from '../../observe/machine-facts.js'
 import { findPki, type KeptPki, openPki, type Pki } from '../../pki/pki.js'
 import { identityFile, issuedAgain } from '../../render/identity.js'
@@ -20,7 +18,7 @@ import type { StepContext } from '../../steps/context.js'
 import { questionsAbout } from '../../steps/questions.js'
 import type { Permissions } from '../options.js'
 import { begunMachines, possibleFiles, readIntended } from '../state/applied.js'
-import type { StateDir } from '../state/state.js'
+import { type Access, openAccess } from './access.js'
 import { formerBalancers } from './former-balancers.js'
 import { openHost } from './host.js'
 import { interfaceOf } from './interface.js'
@@ -49,19 +47,13 @@ export interface SessionOptions extends Permissions {
 
 const etcdEndpoints = ({ etcd }: Cluster): string => [...(etcd.external?.endpoints ?? [])].sort().join(' ')
 
-/** Open resources while quorate works on one cluster: keys, machines, clients. Always close it. */
-export interface Session {
-  cluster: Cluster
-  state: StateDir
-  fleet: Fleet
+/** The access to a cluster, and what the installer needs besides: its keys and the context of steps. */
+export interface Session extends Access {
   ctx: StepContext
-  /** Undefined only in a read-only session of a cluster without keys. */
+  /** Undefined for an observed cluster, and in a read-only session of a cluster without keys. */
   pki: Pki | KeptPki | undefined
-  /** Clients for every API server and etcd member. Undefined without keys. */
-  connections: Connections | undefined
   /** Failures for which gates and the last checks do not wait. Default: none. */
   excused?: Excused | undefined
-  close(): Promise<void>
 }
 
 /** Network interface of every lab machine, named by systemd-nspawn. */
@@ -70,19 +62,11 @@ const labInterface = 'host0'
 /** Opens a session. The machines may be in any state, from absent to in service. */
 export const openSession = async ({ cluster, fleet, state }: Omit<Target, 'lab'>, options: SessionOptions): Promise<Session> => {
   if (!options.readOnly) await mkdir(state.dir, { recursive: true, mode: 0o700 })
-  const pki = options.readOnly ? await findPki(state.pki) : await openPki(state.pki)
+  const pki = cluster.observed ? undefined : await (options.readOnly ? findPki : openPki)(state.pki)
   const host = cluster.hosted && (await openHost(cluster.hosted.host, state.place, options.signal))
-  const adminTls = await pki?.adminTls()
-  const connections =
-    pki && adminTls
-      ? openConnections({
-          cluster,
-          fleet,
-          adminTls,
-          etcdTls: await pki.etcdTls(cluster),
-          ...(host?.connections ? { host: host.connections } : {}),
-        })
-      : undefined
+  const access = await openAccess({ cluster, fleet, state }, pki, host?.connections)
+  const { connections } = access
+  const adminTls = access.credentials?.api
   const timing = timingOf(cluster)
 
   const specs = new Map(cluster.machines.map((machine) => [machine.name, machine]))
@@ -91,7 +75,7 @@ export const openSession = async ({ cluster, fleet, state }: Omit<Target, 'lab'>
   const plainOf = (name: string, traits: MachineFilesOptions): ManagedFile[] => {
     const machine = specs.get(name)
     const key = `${name} ${JSON.stringify(traits)}`
-    const have = rendered.get(key) ?? (machine ? machineFiles(cluster, machine, timing, traits) : [])
+    const have = rendered.get(key) ?? (machine && !cluster.observed ? machineFiles(cluster, machine, timing, traits) : [])
     rendered.set(key, have)
     return have
   }
@@ -194,16 +178,12 @@ export const openSession = async ({ cluster, fleet, state }: Omit<Target, 'lab'>
     ...(options.uploadToHost ? { uploadToHost: options.uploadToHost } : {}),
   }
   return {
-    cluster,
-    state,
-    fleet,
+    ...access,
     ctx,
     pki,
-    connections,
     excused: options.excused,
     close: async () => {
-      connections?.close()
-      await fleet.close()
+      await access.close()
       await host?.close()
     },
   }

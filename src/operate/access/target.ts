@@ -5,6 +5,7 @@ import { problem, problemError } from '../../model/problem.js'
 import type { Permissions, VerbOptions } from '../options.js'
 import { possibleFiles, readApplied, readIntended } from '../state/applied.js'
 import type { Applied } from '../state/change-record.js'
+import { readObserved } from '../state/observed.js'
 import { type Place, placeOfName, type StateDir, stateOf } from '../state/state.js'
 import { loadOrDefault } from './load.js'
 import { placeOf, reachedAs, type Target, targetOf } from './place.js'
@@ -26,7 +27,7 @@ const lastBegun: Known = async (state) => (await readIntended(state)) ?? (await 
 
 const find = async (fileOrName: string | undefined, emit: Emit, only: Place | undefined, choose: Known): Promise<Target> => {
   const named = fileOrName === undefined || isPath(fileOrName) ? undefined : parseName(fileOrName, only)
-  const known = named && (await choose(stateOf(named.name, named.place)))
+  const known = named && ((await choose(stateOf(named.name, named.place))) ?? (await readObserved(stateOf(named.name, named.place))))
   if (known) return targetOf(known.cluster, named.place)
   if (fileOrName !== undefined && /^[a-z0-9-]+$/.test(fileOrName) && !existsSync(fileOrName))
     throw problemError('unknown-cluster', { name: fileOrName })

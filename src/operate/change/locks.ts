@@ -6,7 +6,8 @@ import { takeLock } from '../../run/lock.js'
 import { type Target, targetOf } from '../access/place.js'
 import type { ChangeOptions, VerbOptions } from '../options.js'
 import { meetingHosts } from '../state/applied.js'
-import { journalOf, lockOf, type Place } from '../state/state.js'
+import { requireNotObserved } from '../state/observed.js'
+import { journalOf, lockOf, type Place, stateOf } from '../state/state.js'
 import type { Command, Outcome } from './command.js'
 import type { HostsLocked } from './context.js'
 
@@ -16,9 +17,13 @@ export interface Changed {
   state: { place: Place }
 }
 
+/** The commands that leave a cluster as it was, or take it over. */
+const forObserved = /^(adopt|backup|drill|heal)\b/
+
 /**
  * Takes the lock of each cluster on this computer, writes events to the journal
- * of the first one, begins with `run.started` and always ends with `run.finished`. Throws cluster-locked if another quorate process is changing one of them.
+ * of the first one, begins with `run.started` and always ends with `run.finished`. Throws cluster-locked if another quorate process is changing one of them,
+ * and cluster-only-observed.
  */
 export const changing = async <T>(
   verb: string,
@@ -33,6 +38,7 @@ export const changing = async <T>(
   try {
     for (const { cluster, state } of clusters) held.unshift(await takeLock(lockOf(cluster.name, state.place), verb, () => new Date()))
     const [{ cluster, state }] = clusters
+    if (!forObserved.test(verb)) await requireNotObserved(stateOf(cluster.name, state.place))
     held.unshift({ release: (await openJournal(journalOf(cluster.name, state.place), { listen })).close })
     const machines = cluster.machines?.map((one) => one.name) ?? []
     emit({ type: 'run.started', verb, cluster: cluster.name, place: state.place, machines })

@@ -2,6 +2,7 @@ import type { Plan } from '../../model/plan.js'
 import { requireNone } from '../../model/problem.js'
 import type { Target } from '../access/place.js'
 import type { ChangeOptions, Permissions, VerbOptions } from '../options.js'
+import { requireNotObserved } from '../state/observed.js'
 import type { Command, Proposal } from './command.js'
 import { compareWithBaseline, warnOfBaseline } from './compare.js'
 import { requireName } from './confirm.js'
@@ -46,6 +47,7 @@ export const preview = async <Options extends VerbOptions & Permissions>(
   options: Options,
 ): Promise<Plan> => {
   try {
+    if (command.intent.kind !== 'drill') await requireNotObserved(target.state)
     const identified = await identifyMachines(target, command.intent)
     requireNone(firstRefusals(identified))
     return await withBaseline(identified, target, { ...options, requireLock: () => {} }, async (context) => {

@@ -20,7 +20,7 @@ import { kubectlFor } from '../reconcile/bundle.js'
 export const kubeconfig = (file: string | undefined, options: VerbOptions): Promise<{ path: string; text: string }> =>
   withReader(file, options, async (session, target) => {
     await requireRunning(target, 'kubectl --file NAME get nodes')
-    if (!session.pki) throw problemError('cluster-not-built', { cluster: session.cluster.name })
+    if (!session.credentials) throw problemError('cluster-not-built', { cluster: session.cluster.name })
     const path = await writeKubeconfig(session, await target.lab?.relayPort())
     return { path, text: await readFile(path, 'utf8') }
   })

@@ -13,6 +13,8 @@ export interface StateDir {
   cluster: string
   /** The file of a change that was begun and not completed. */
   intended: string
+  /** A cluster that quorate did not build, with credentials for it. */
+  observed: string
   /** Exists when an API server has answered once. From then on, users may depend on the cluster. */
   served: string
   /** The images of `quorate image load`. */
@@ -31,6 +33,7 @@ export const stateIn = (root: string, cluster: string, place: Place): StateDir =
     kubeconfig: join(dir, 'kubeconfig'),
     cluster: join(dir, 'cluster.json'),
     intended: join(dir, 'intended.json'),
+    observed: join(dir, 'observed.json'),
     served: join(dir, 'served'),
     images: place === 'lab' ? labPaths(root, cluster).images : join(dir, 'images'),
     rootLogin: join(dir, 'root-login'),
