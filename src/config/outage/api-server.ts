@@ -2,16 +2,32 @@ import type { Hosted } from '../../model/cluster.js'
 import type { Timing } from '../../model/timing.js'
 import { type Span, span } from './span.js'
 
+type BackendCheck = Pick<Timing['backendCheck'], 'intervalMs' | 'fastIntervalMs' | 'timeoutMs' | 'fall'>
+
 /**
  * Time until haproxy detects a backend that does not respond (frozen, cut off, without power): up to one interval until the next check,
  * then `fall` checks that time out, with the shorter interval between them (haproxy: inter, fastinter, fall, timeout check). The backend
  * does not complete the handshake, which haproxy limits to one interval.
  */
-export const backendDetectMs = (timing: Timing): Span => {
+export const backendDetectMs = (timing: { backendCheck: BackendCheck }): Span => {
   const { intervalMs, fastIntervalMs, timeoutMs, fall } = timing.backendCheck
   const limitMs = Math.min(timeoutMs, intervalMs)
   const tail = fall * limitMs + (fall - 1) * fastIntervalMs
   return span(tail, intervalMs + tail, `${fall} /readyz checks without an answer in ${limitMs} ms`)
+}
+
+/** Time until haproxy detects a backend whose checks fail at once: its port is closed, or /readyz responds with an error. */
+export const backendFailedMs = ({ intervalMs, fastIntervalMs, fall }: BackendCheck): Span =>
+  span((fall - 1) * fastIntervalMs, intervalMs + (fall - 1) * fastIntervalMs, `${fall} failed checks`)
+
+/** Linux gives up a connection attempt after six retransmissions (tcp_syn_retries). */
+const synRetriesMs = 127_000
+
+/** How long a proxy keeps a new connection waiting for a machine that does not respond, if it tries that machine `attempts` times. */
+export const connectWaitMs = (connectMs: number, attempts: number): Span => {
+  const onceMs = Math.min(connectMs, synRetriesMs)
+  // Before it tries the same server again, haproxy pauses for the connect timeout, but for at most a second.
+  return span(0, attempts * onceMs + (attempts - 1) * Math.min(onceMs, 1000), 'a connection waits for the connect timeout of the proxy')
 }
 
 /**
@@ -73,9 +89,8 @@ export const carrierLostMs = (timing: Timing, hosted: Hosted | undefined): Span 
  * failure within that time; otherwise the outage is the remaining detection time.
  */
 export const apiServerStoppedMs = (timing: Timing): Span => {
-  const { intervalMs, fastIntervalMs, fall } = timing.backendCheck
   // The server responds with status 500, so no check times out.
-  const seenMs = intervalMs + (fall - 1) * fastIntervalMs
+  const seenMs = backendFailedMs(timing.backendCheck).highMs
   if (seenMs < timing.apiShutdownDelayMs) return span(0, timing.connectMs, 'balancers stop using it before it closes its port')
   return backendRefusedMs(timing)
 }
@@ -86,7 +101,7 @@ export const apiServerRestartMs = (): Span => span(1000, 30_000, 'the kubelet re
 /**
  * An open connection to a machine that is off or cut off, from a Go client: the HTTP/2 ping detects it (k8s.io/apimachinery, net/http.go).
  */
-export const keptConnectionMs = (timing: Timing): Span =>
+export const keptConnectionMs = (timing: Pick<Timing, 'http2'>): Span =>
   span(timing.http2.pingMs, timing.http2.readIdleMs + timing.http2.pingMs, 'HTTP/2 ping of the client')
 
 /**

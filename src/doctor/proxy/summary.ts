@@ -1,8 +1,6 @@
-/** A line of a configuration file. */
-export interface Place {
-  file: string
-  line: number
-}
+import type { Position } from '../finding.js'
+
+export type Place = Position
 
 /** `address` is `*` for all addresses of the host. Either member is undefined if a variable hides it. */
 export interface ProxyListener {
@@ -10,7 +8,7 @@ export interface ProxyListener {
   port: number | undefined
   /** haproxy's `transparent`: it can listen on an address that the host does not have. */
   transparent: boolean
-  at: Place
+  at: Position
 }
 
 export interface ProxiedServer {
@@ -19,7 +17,7 @@ export interface ProxiedServer {
   address: string
   port: number | undefined
   backup: boolean
-  at: Place
+  at: Position
 }
 
 /** haproxy's active check. `path` is set for the kind `http`. `timeoutMs` is the limit of one check of a server that does not respond. */
@@ -34,15 +32,17 @@ export interface ProxyCheck {
   rise: number
 }
 
-/** What one haproxy or nginx does for the Kubernetes API. Timeouts are Infinity if there is none. */
+/** What one haproxy or nginx does for the Kubernetes API. Timeouts are Infinity if there is none, and NaN if a variable hides them. */
 export interface ApiProxy {
   program: 'haproxy' | 'nginx'
   /** Name of the backend or upstream. */
   backend: string
-  at: Place
+  at: Position
   /** Empty in a fragment that has only the backend. */
   listeners: ProxyListener[]
   servers: ProxiedServer[]
+  /** False if a template or DNS can add servers. */
+  listsAllServers: boolean
   /** Undefined if the proxy does not check its servers. */
   check: ProxyCheck | undefined
   connectMs: number

@@ -1,0 +1,167 @@
+import { listenAddress } from '../proxy/endpoint.js'
+import { hasPlaceholder } from '../proxy/placeholder.js'
+import { type Clues, servingApi } from '../proxy/recognise-api.js'
+import type { ApiProxy, ProxyListener } from '../proxy/summary.js'
+import { isCertain } from './check-sections.js'
+import {
+  type HaproxyConfig,
+  isBackend,
+  isFrontend,
+  type Line,
+  modeOf,
+  optionLine,
+  ownLines,
+  routesOf,
+  type Section,
+  setting,
+} from './config.js'
+import { type HealthCheck, healthCheckOf, timeoutMs } from './health-check.js'
+import { endpointOf, type Server, serversOf } from './servers.js'
+
+export interface Backend {
+  section: Section
+  frontends: Section[]
+  /** Without those that are disabled. */
+  servers: Server[]
+}
+
+/** A backend that serves the Kubernetes API. */
+export interface ApiBackend extends Backend {
+  config: HaproxyConfig
+  checks: ReadonlyMap<Server, HealthCheck | undefined>
+  /** The timeout that closes a quiet connection first. */
+  idle: Line | undefined
+  /** False if a template or a condition can change its settings. */
+  isCertain: boolean
+  summary: ApiProxy
+}
+
+export const listenersOf = (frontend: Section): ProxyListener[] =>
+  ownLines(frontend, 'bind').flatMap(({ words, at }) =>
+    (words[1] ?? '')
+      .split(',')
+      .map(endpointOf)
+      .filter(({ address }) => !/^\/|^\w+@/.test(address))
+      .map(({ address, port }) => ({ address: listenAddress(address), port, transparent: words.includes('transparent'), at })),
+  )
+
+export const endsTls = (frontend: Section): boolean => ownLines(frontend, 'bind').some(({ words }) => words.includes('ssl'))
+
+/** The backends that get connections. In a file without frontends, those are all. */
+export const backendsOf = (config: HaproxyConfig): Backend[] => {
+  const sections = config.sections.filter((section) => !setting(section, 'disabled') || setting(section, 'enabled'))
+  const users = new Map<string, Set<Section>>()
+  for (const frontend of sections.filter(isFrontend))
+    for (const [, name = ''] of routesOf(frontend).map(({ words }) => words)) users.set(name, (users.get(name) ?? new Set()).add(frontend))
+  const mayUseAll = !sections.some(isFrontend) || [...users.keys()].some((name) => name.includes('%') || hasPlaceholder(name))
+  const names = new Set(sections.filter(isBackend).map(({ name }) => name))
+  const hasWrongName = [...users.keys()].some((name) => !names.has(name))
+  return sections
+    .filter(isBackend)
+    .map((section) => ({
+      section,
+      frontends: [...new Set([...(isFrontend(section) ? [section] : []), ...(users.get(section.name) ?? [])])],
+      servers: serversOf(section).filter(({ options }) => !options.has('disabled')),
+    }))
+    .filter(({ frontends }) => frontends.length > 0 || mayUseAll || hasWrongName)
+}
+
+export const cluesOf = ({ section, frontends, servers }: Backend): Clues => {
+  const listenPorts = frontends.flatMap(listenersOf).map(({ port }) => port)
+  return {
+    // A frontend that chooses among backends says nothing about one of them.
+    names: [section, ...frontends.filter((frontend) => routesOf(frontend).length === 1)].map(({ name }) => name),
+    // A server without a port gets the port on which the connection arrived.
+    serverPorts: servers.map(({ port, portText, address }) => (portText === undefined && !hasPlaceholder(address) ? listenPorts[0] : port)),
+    listenPorts: frontends.every((frontend) => routesOf(frontend).length <= 1) ? listenPorts : [],
+    passesThrough: modeOf(section) !== 'http' && !frontends.some(endsTls),
+  }
+}
+
+/** The check of a server, which can be that of the server that it tracks. */
+const checkOf = (config: HaproxyConfig, section: Section, server: Server): HealthCheck | undefined => {
+  const tracked = server.options.get('track')?.value?.split('/')
+  if (!tracked) return healthCheckOf(section, server)
+  const owner = tracked.length > 1 ? config.sections.find((one) => isBackend(one) && one.name === tracked[0]) : section
+  const other = owner && serversOf(owner).find(({ name }) => name === tracked.at(-1))
+  return other && healthCheckOf(owner, other)
+}
+
+/** In mode tcp, `timeout tunnel` replaces the two others. */
+const idleOf = ({ section, frontends }: Backend): { ms: number; line: Line | undefined } => {
+  const of = (owner: Section, name: string) => ({ ms: timeoutMs(owner, name), line: setting(owner, 'timeout', name) })
+  if (of(section, 'tunnel').ms !== Number.POSITIVE_INFINITY && modeOf(section) === 'tcp') return of(section, 'tunnel')
+  return [...frontends.map((frontend) => of(frontend, 'client')), of(section, 'server')].reduce((least, one) =>
+    one.ms < least.ms || Number.isNaN(least.ms) ? one : least,
+  )
+}
+
+const monitorOf = (config: HaproxyConfig): ApiProxy['monitor'] => {
+  for (const frontend of config.sections.filter((one) => isFrontend(one) && modeOf(one) === 'http' && !setting(one, 'monitor', 'fail'))) {
+    const [path, listener] = [setting(frontend, 'monitor-uri')?.words[1], listenersOf(frontend)[0]]
+    if (path && listener?.address && listener.port) return { address: listener.address, port: listener.port, path }
+  }
+  return undefined
+}
+
+const summarise = (config: HaproxyConfig, backend: Backend, checks: ApiBackend['checks']): ApiProxy => {
+  const { section, frontends, servers } = backend
+  const global = { lines: config.global }
+  const statsSocket = ownLines(global, 'stats', 'socket')
+    .map(({ words }) => words[2]?.replace(/^unix@/, ''))
+    .find((path) => path?.startsWith('/'))
+  const [monitor, check] = [monitorOf(config), [...checks.values()].find((one) => one !== undefined)]
+  const retries = Number.parseInt(setting(section, 'retries')?.words[1] ?? '3', 10)
+  const redispatch = optionLine(section, 'redispatch')
+  return {
+    program: 'haproxy',
+    backend: section.name,
+    at: section.at,
+    listeners: frontends.flatMap(listenersOf),
+    servers: servers.map(({ name, address, port, options, line }) => ({ name, address, port, backup: options.has('backup'), at: line.at })),
+    listsAllServers:
+      !section.repeats &&
+      !servers.some(({ line, options }) => line.words[0] === 'server-template' || options.has('resolvers')) &&
+      !(servers.length === 1 && hasPlaceholder(servers[0]?.address ?? '')),
+    check: check && {
+      kind: check.kind,
+      ...(check.path !== undefined && { path: check.path }),
+      intervalMs: check.intervalMs,
+      fastIntervalMs: check.fastIntervalMs,
+      downIntervalMs: check.downIntervalMs,
+      timeoutMs: check.timeoutMs,
+      fall: check.fall,
+      rise: check.rise,
+    },
+    connectMs: timeoutMs(section, 'connect'),
+    idleMs: idleOf(backend).ms,
+    retries,
+    redispatch: redispatch !== undefined && redispatch.words[2] !== '0' && retries !== 0,
+    closesSessions:
+      ownLines(global, 'lua-load').some(({ words }) => words[1]?.includes('shutdown-sessions')) ||
+      servers.every(({ options }) => options.has('backup') || options.get('on-marked-down')?.value === 'shutdown-sessions'),
+    ...(statsSocket && { statsSocket }),
+    ...(monitor && { monitor }),
+  }
+}
+
+const found = new WeakMap<HaproxyConfig, ApiBackend[]>()
+
+/** The backends of a configuration that serve the Kubernetes API. */
+export const apiBackendsOf = (config: HaproxyConfig): ApiBackend[] => {
+  const backends =
+    found.get(config) ??
+    servingApi(backendsOf(config), cluesOf).map((backend) => {
+      const checks = new Map(backend.servers.map((server) => [server, checkOf(config, backend.section, server)]))
+      return {
+        ...backend,
+        config,
+        checks,
+        idle: idleOf(backend).line,
+        isCertain: [backend.section, ...backend.frontends].every(isCertain),
+        summary: summarise(config, backend, checks),
+      }
+    })
+  found.set(config, backends)
+  return backends
+}

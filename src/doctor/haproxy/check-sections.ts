@@ -1,0 +1,71 @@
+import { hasPlaceholder } from '../proxy/placeholder.js'
+import {
+  ancestry,
+  type HaproxyConfig,
+  isBackend,
+  isFrontend,
+  modeOf,
+  ownLines,
+  type Refusal,
+  routesOf,
+  type Section,
+  setting,
+} from './config.js'
+import { serversOf } from './servers.js'
+
+export const isCertain = (section: Section): boolean => ancestry(section).every(({ uncertain }) => !uncertain)
+
+/** The items whose name an earlier item has. */
+const repeated = <Item extends { name: string }>(items: readonly Item[]): Item[] => {
+  const seen = new Set<string>()
+  return items.filter(({ name }) => !hasPlaceholder(name) && seen.size === seen.add(name).size)
+}
+
+function* checkServers(section: Section, config: HaproxyConfig): Generator<Refusal> {
+  const servers = serversOf(section).filter(({ line }) => line.words[0] === 'server')
+  for (const { name, line, options } of repeated(servers))
+    if (!options.has('id'))
+      yield { at: line.at, message: `${section.name} has two servers named ${name}`, correction: line.raw.with(1, `${name}-2`).join(' ') }
+  if (config.isFragment) return
+  const verifies = ownLines({ lines: config.global }, 'ssl-server-verify', 'none').length === 0
+  const connect = setting(section, 'http-check', 'connect') ?? setting(section, 'tcp-check', 'connect')
+  for (const { name, line, options, portText, address } of servers.filter(({ line }) => !line.words.slice(3).some(hasPlaceholder))) {
+    const usesTls = options.has('ssl') || options.has('check-ssl') || (options.has('check') && connect?.words.includes('ssl'))
+    if (usesTls && verifies && !options.has('verify') && !options.has('ca-file'))
+      yield {
+        at: line.at,
+        message: `The server ${name} uses TLS without ca-file or verify none`,
+        correction: `${line.raw.join(' ')} verify none`,
+      }
+    const isAddress = /^[\d.]+$/.test(address)
+    if (isAddress && portText === undefined && options.has('check') && !options.has('port') && !options.has('addr') && !connect)
+      yield { at: line.at, message: `The server ${name} has no port to check`, correction: line.raw.with(2, `${address}:PORT`).join(' ') }
+  }
+}
+
+/** What haproxy refuses after it has read all lines. `isElsewhere` tells whether a backend may be in another file. */
+export function* checkSections(config: HaproxyConfig, isElsewhere: (backend: string) => boolean): Generator<Refusal> {
+  const certain = config.sections.filter(isCertain)
+  for (const { kind, name, at } of new Set([...repeated(certain.filter(isBackend)), ...repeated(certain.filter(isFrontend))]))
+    yield { at, message: `Two sections are named ${name}`, correction: `${kind} ${name}-2` }
+  const backends = new Map(config.sections.filter(isBackend).map((backend) => [backend.name, backend]))
+  const namesAreKnown = ![...backends.keys()].some(hasPlaceholder) && certain.length === config.sections.length
+  for (const frontend of certain.filter((one) => isFrontend(one) && !setting(one, 'disabled')))
+    for (const { words, at } of routesOf(frontend)) {
+      const name = words[1] ?? ''
+      const backend = backends.get(name)
+      if (!backend && namesAreKnown && !hasPlaceholder(name) && !name.includes('%') && !isElsewhere(name))
+        yield {
+          at,
+          message: `There is no backend named ${name}`,
+          correction: `# Name one of: ${[...backends.keys()].slice(0, 10).join(', ')}`,
+        }
+      if (backend && isCertain(backend) && !config.isFragment && modeOf(frontend) === 'http' && modeOf(backend) === 'tcp')
+        yield {
+          at,
+          message: `${frontend.name} has mode http, but its backend ${name} has mode tcp`,
+          correction: `# Add "mode tcp" after line ${frontend.at.line}, or give both sections mode http.`,
+        }
+    }
+  for (const backend of certain.filter((one) => isBackend(one) && !setting(one, 'disabled'))) yield* checkServers(backend, config)
+}

@@ -1,0 +1,69 @@
+import type { Position } from '../finding.js'
+import type { Words } from './words.js'
+
+export interface Line extends Words {
+  at: Position
+}
+
+/** A section `defaults`, `frontend`, `backend` or `listen`. */
+export interface Section {
+  kind: string
+  name: string
+  at: Position
+  lines: Line[]
+  defaults: Section | undefined
+  /** A condition, a template or an unknown keyword can change its settings. */
+  uncertain: boolean
+  /** A template repeats some of its lines. */
+  repeats: boolean
+}
+
+/** Something that haproxy refuses: every version, or those from `since` on. */
+export interface Refusal {
+  at: Position
+  /** A sentence without its full stop. */
+  message: string
+  /** The line as it should be, or advice as a comment. */
+  correction: string
+  since?: string | undefined
+}
+
+export interface HaproxyConfig {
+  global: Line[]
+  sections: Section[]
+  refusals: Refusal[]
+  /** The file has neither `global` nor `defaults`, so another file may supply settings. */
+  isFragment: boolean
+}
+
+/** The lines of a section that start with these words. */
+export const ownLines = (section: Pick<Section, 'lines'>, ...start: string[]): Line[] =>
+  section.lines.filter(({ words }) => start.every((word, i) => words[i] === word))
+
+/** A section after the sections `defaults` from which it inherits. */
+export const ancestry = (section: Section): Section[] => (section.defaults ? [...ancestry(section.defaults), section] : [section])
+
+/** The last line that applies to a section and fits, also from its defaults. */
+export const lastLine = (section: Section, fits: (words: readonly string[]) => boolean): Line | undefined =>
+  section.lines.findLast(({ words }) => fits(words)) ?? (section.defaults && lastLine(section.defaults, fits))
+
+export const setting = (section: Section, ...start: string[]): Line | undefined =>
+  lastLine(section, (words) => start.every((word, i) => words[i] === word))
+
+/** The line that switches an option on, unless `no option` or `default option` follows it. */
+export const optionLine = (section: Section, name: string): Line | undefined => {
+  const line = lastLine(section, (words) => (words[0] === 'option' ? words[1] === name : words[1] === 'option' && words[2] === name))
+  return line?.words[0] === 'option' ? line : undefined
+}
+
+export const modeOf = (section: Section): string => setting(section, 'mode')?.words[1] ?? 'tcp'
+
+export const isFrontend = ({ kind }: Section): boolean => kind === 'frontend' || kind === 'listen'
+
+export const isBackend = ({ kind }: Section): boolean => kind === 'backend' || kind === 'listen'
+
+/** The lines that send the connections of a frontend to a backend. */
+export const routesOf = (frontend: Section): Line[] => {
+  const fallback = setting(frontend, 'default_backend')
+  return [...ownLines(frontend, 'use_backend'), ...(fallback ? [fallback] : [])]
+}

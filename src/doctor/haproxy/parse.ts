@@ -1,0 +1,175 @@
+import { posix } from 'node:path'
+import { BeyondLimit, checkNesting } from '../limits.js'
+import type { Reader, Siblings, SourceFile } from '../program.js'
+import { hasPlaceholder, templateStatement } from '../proxy/placeholder.js'
+import { checkLine } from './check-line.js'
+import { checkSections } from './check-sections.js'
+import { Conditions } from './conditions.js'
+import { ancestry, type HaproxyConfig, isBackend, type Line, type Section } from './config.js'
+import { otherSections, proxySections, removedIn, renamed } from './keywords.js'
+import { splitWords } from './words.js'
+
+/** After so many unknown lines, a file is something else than a configuration of haproxy. */
+const mostUnknown = 1000
+const mostRefusals = 20
+
+/** Reads files one after the other, as haproxy does with several `-f`. */
+class Parser {
+  readonly config: HaproxyConfig = { global: [], sections: [], refusals: [], isFragment: true }
+  private readonly environment = new Map<string, string>()
+  private readonly conditions = new Conditions()
+  private readonly namedDefaults = new Map<string, Section>()
+  private defaults: Section | undefined
+  private current: Section | 'global' | 'other' | undefined
+  private doubts = 0
+
+  private readonly skip: (line: number, reason: string) => void
+
+  constructor(skip: (line: number, reason: string) => void) {
+    this.skip = skip
+  }
+
+  read(file: SourceFile): void {
+    const texts = file.text.split('\n')
+    const at = (line: number) => ({ file: file.path, line })
+    if (file.text.startsWith('\uFEFF'))
+      this.refuse({ at: at(1) }, 'The file starts with a byte order mark', '# Save the file as UTF-8 without it.')
+    for (const [index, text] of texts.entries()) {
+      if (this.config.refusals.length + this.doubts > mostUnknown)
+        throw new BeyondLimit(`more than ${mostUnknown} of its lines are unknown`)
+      if (!/^\s*(#|$)/.test(text)) this.readLine(text, { at: at(index + 1), ...splitWords(text.replace(/^\uFEFF/, ''), this.environment) })
+    }
+    const { unclosedLine } = this.conditions
+    if (unclosedLine) this.refuse({ at: at(unclosedLine) }, '.if has no .endif', '# Add .endif where the block ends.')
+    if (texts.at(-1) !== '' && !hasPlaceholder(file.text))
+      this.refuse({ at: at(texts.length) }, 'The last line has no line break', '# Add a line break at the end of the file.', '2.3')
+  }
+
+  private refuse({ at }: Pick<Line, 'at'>, message: string, correction: string, since?: string): void {
+    this.config.refusals.push({ at, message, correction, since })
+  }
+
+  private doubt(line: Line, reason: string): void {
+    this.doubts++
+    if (typeof this.current !== 'object') this.skip(line.at.line, reason)
+    else if (!this.current.uncertain) {
+      this.current.uncertain = true
+      this.skip(line.at.line, `${reason}, so the section is left out`)
+    }
+  }
+
+  private readLine(text: string, line: Line): void {
+    const keyword = line.words[0] ?? ''
+    const statement = templateStatement(text.split(' #', 1)[0] ?? '')
+    if (statement === 'loop' && typeof this.current === 'object') this.current.repeats = true
+    if (statement === 'other') this.doubt(line, 'a template decides this line')
+    if (statement || line.words.length === 0) return
+    if (/^\.[a-z]/.test(keyword)) {
+      if (!this.conditions.read(line.words, line.at.line, this.environment))
+        this.refuse(line, `${keyword} has no .if`, '# Remove the line.')
+    } else if (this.conditions.active === false) return
+    else if (proxySections.has(keyword) || otherSections.has(keyword)) this.open(line)
+    else if (this.conditions.active === 'unknown') this.doubt(line, 'a condition depends on the build or environment of haproxy')
+    else if (line.fault && !hasPlaceholder(text)) this.refuse(line, line.fault, `# Correct the quoting in line ${line.at.line}.`)
+    else if (this.current === undefined) this.refuse(line, 'The line is not in a section', `# Move or remove line ${line.at.line}.`)
+    else if (this.current === 'global') this.readGlobal(line)
+    else if (this.current !== 'other') this.readProxy(line, this.current)
+  }
+
+  private open(line: Line): void {
+    const [kind = '', name = '', ...rest] = line.words
+    if (kind === 'global' || kind === 'defaults') this.config.isFragment = false
+    if (!proxySections.has(kind)) {
+      this.current = kind === 'global' ? kind : 'other'
+      return
+    }
+    const from = name === 'from' ? rest[0] : rest[0] === 'from' && rest[1]
+    const inherited = kind === 'defaults' ? undefined : this.defaults
+    const defaults = from ? this.namedDefaults.get(from) : inherited
+    const section: Section = { kind, name, at: line.at, lines: [], defaults, uncertain: false, repeats: false }
+    checkNesting(ancestry(section).length)
+    this.current = section
+    if (from && !defaults) this.doubt(line, `the defaults ${from} are not in this file`)
+    if (this.conditions.active === 'unknown') this.doubt(line, 'a condition depends on the build or environment of haproxy')
+    if (kind === 'defaults') {
+      this.defaults = section
+      this.namedDefaults.set(name, section)
+      return
+    }
+    this.config.sections.push(section)
+    if (name === '') this.refuse(line, `${kind} needs a name`, `${kind} NAME`)
+    // Before 1.6, an address could follow the name.
+    if (kind !== 'backend' && rest[0]?.includes(':')) section.lines.push({ ...line, words: ['bind', rest[0]], raw: ['bind', rest[0]] })
+  }
+
+  private readGlobal(line: Line): void {
+    const [keyword = '', name = '', value = ''] = line.words
+    this.config.global.push(line)
+    // Variables can be made of each other, which doubles their length.
+    if (value.length < 1000 && (keyword === 'setenv' || (keyword === 'presetenv' && !this.environment.has(name))))
+      this.environment.set(name, value)
+    if (keyword === 'nbproc') this.refuse(line, 'nbproc no longer exists', `# Remove line ${line.at.line}.`, removedIn(keyword))
+    if (['mode', 'timeout', 'option', 'retries', 'bind', 'server', 'balance'].includes(keyword))
+      this.refuse(
+        line,
+        `${keyword} cannot be in the section global`,
+        `# Move line ${line.at.line} to the section of a proxy or to defaults.`,
+      )
+  }
+
+  private readProxy(line: Line, section: Section): void {
+    const keyword = line.words[0] ?? ''
+    const [since, now] = [removedIn(keyword), renamed.get(keyword)]
+    const current = now ? { ...line, words: [...now, ...line.words.slice(1)], raw: [...now, ...line.raw.slice(1)] } : line
+    section.lines.push(current)
+    if (since) {
+      this.refuse(line, `${keyword} no longer exists`, now ? current.raw.join(' ') : `# Replace or remove line ${line.at.line}.`, since)
+      return
+    }
+    const verdict = checkLine(line, section.kind)
+    if (verdict && 'unknown' in verdict) {
+      this.doubts++
+      this.skip(line.at.line, `the keyword ${verdict.unknown} is unknown`)
+    } else if (verdict) this.config.refusals.push({ at: line.at, ...verdict })
+    else if (/^(timeout|mode|option|retries|server|default-server|bind|http-check)$/.test(keyword) && line.words.some(hasPlaceholder))
+      this.skip(line.at.line, 'the value of a variable is unknown')
+  }
+}
+
+const header = /^[ \t]*(?:(?:frontend|backend|listen)[ \t]+[^\s;]|(?:global|defaults)(?:[ \t]*\r?$|[ \t]+[#\w]))/m
+const directive = /^[ \t]*(?:bind|server|mode|timeout|default_backend|maxconn|log|option|stats|daemon)\b[^;{\n]*(?:$|\{[{ ])/m
+
+/** A manual, a script or a manifest that quotes a configuration does not start with a section. */
+const recognises = ({ path, text }: SourceFile): boolean => {
+  const plain = text.replace(/^\uFEFF/, '')
+  if (!header.test(plain) || !directive.test(plain)) return false
+  const first = plain.split('\n').find((line) => !/^\s*(#|$|\.[a-z])/.test(line) && !templateStatement(line)) ?? ''
+  const keyword = first.trim().split(/\s/, 1)[0] ?? ''
+  if (/\.(md|rst|adoc|html|sh|ya?ml)$/.test(path) || first.trimEnd().endsWith(';')) return false
+  return proxySections.has(keyword) || otherSections.has(keyword) || /^haproxy[^/]*\.(cfg|conf)$/.test(posix.basename(path))
+}
+
+/** The haproxy.cfg that is read before a file in a folder such as `conf.d`. */
+const mainFileOf = (file: SourceFile, siblings: Siblings): SourceFile | undefined => {
+  const folder = posix.dirname(file.path)
+  return folder.endsWith('.d') ? siblings.files.find(({ path }) => path === posix.join(folder, '../haproxy.cfg')) : undefined
+}
+
+const parse = (file: SourceFile, siblings: Siblings): HaproxyConfig | undefined => {
+  let isOwn = false
+  const parser = new Parser((line, reason) => isOwn && siblings.skip(file, line, reason))
+  const main = mainFileOf(file, siblings)
+  if (main) parser.read(main)
+  isOwn = true
+  parser.read(file)
+  const { config } = parser
+  const parts = siblings.files.filter((other) => other !== file && posix.dirname(other.path).endsWith('.d'))
+  const isPart = config.isFragment || main !== undefined || !config.sections.some(isBackend)
+  const isElsewhere = (name: string): boolean => isPart || parts.some(({ text }) => text.includes(name))
+  const refusals = [...config.refusals, ...checkSections(config, isElsewhere)].filter(({ at }) => at.file === file.path)
+  if (refusals.length > mostRefusals) siblings.skip(file, undefined, `only the first ${mostRefusals} mistakes of syntax are reported`)
+  const sections = config.sections.filter((section) => section.at.file === file.path || !isBackend(section))
+  return { ...config, sections, refusals: refusals.slice(0, mostRefusals) }
+}
+
+export const haproxyReader: Reader<HaproxyConfig> = { name: 'haproxy', recognises, parse }

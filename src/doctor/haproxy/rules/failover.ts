@@ -1,0 +1,169 @@
+import { backendDetectMs, backendFailedMs, connectWaitMs, keptConnectionMs } from '../../../config/outage/api-server.js'
+import type { Span } from '../../../config/outage/span.js'
+import { seriousOutageMs, spanText } from '../../finding.js'
+import { editsOf } from '../../proxy/correction.js'
+import { clientPing, longConnectMs, seconds } from '../../proxy/timeouts.js'
+import type { ApiBackend } from '../api-backends.js'
+import { ownLines, setting } from '../config.js'
+import type { HealthCheck } from '../health-check.js'
+import { timeMs } from '../words.js'
+import { backendRule, withoutOptions, withSetting } from './backend-rule.js'
+
+const silentMs = (check: HealthCheck): Span => ({
+  ...backendDetectMs({ backendCheck: check }),
+  because: `${check.fall} health checks without an answer`,
+})
+
+/** The check that takes longest to notice a server that does not respond. */
+const slowestCheck = ({ checks }: ApiBackend): HealthCheck | undefined =>
+  [...checks.values()]
+    .filter((check) => check !== undefined)
+    .filter((check) => Number.isFinite(silentMs(check).highMs))
+    .sort((a, b) => silentMs(b).highMs - silentMs(a).highMs)[0]
+
+const hasSeveral = ({ summary }: ApiBackend): boolean => summary.servers.length > 1 || !summary.listsAllServers
+
+const slowDetection = backendRule(
+  {
+    id: 'slow-detection',
+    title: 'haproxy needs long to notice a failed API server',
+    explanation:
+      'haproxy uses a server until `fall` checks in a row have failed. Each check of a machine that does not respond also waits for its ' +
+      'time limit. The finding is an error if `inter` times `fall` is 15 s or more, and a warning if only those waits add up to 15 s.',
+  },
+  (backend) => {
+    const check = slowestCheck(backend)
+    if (!check || silentMs(check).highMs < seriousOutageMs) return undefined
+    const [silent, failed] = [silentMs(check), backendFailedMs(check)]
+    const { options } = check.server
+    const home = (options.get('inter') ?? options.get('fall') ?? check.server).line
+    const outages = [
+      ...['control-plane-power', 'control-plane-isolated'].map((fault) => ({ fault, span: silent })),
+      ...(check.kind === 'http' ? [{ fault: 'apiserver-freeze', span: silent }] : []),
+      ...(backend.summary.redispatch ? [] : [{ fault: 'apiserver-kill', span: failed }]),
+    ]
+    return {
+      at: home.at,
+      message: `haproxy checks every ${seconds(check.intervalMs)} and stops using a server after ${check.fall} failed checks.`,
+      consequence: `If a control plane stops responding, its share of the new connections hangs or fails for ${spanText(silent)}.`,
+      outages: check.intervalMs * check.fall >= seriousOutageMs ? outages : [],
+      correction: [
+        ...editsOf(home).addAfter(check.section, 'default-server inter 2s fastinter 500ms downinter 1s fall 2 rise 2'),
+        ...withoutOptions(home, check.section, ['inter', 'fastinter', 'downinter', 'fall', 'rise']),
+      ],
+    }
+  },
+)
+
+const connectTimeout = backendRule(
+  {
+    id: 'connect-timeout',
+    title: 'haproxy waits long for a connection to an API server',
+    explanation:
+      'A machine without power does not refuse connections. Each connection that haproxy sends there waits for `timeout connect` before ' +
+      'it can go to another server. The rule reports a timeout that is absent, or 30 s or more. In one network, a second is enough.',
+  },
+  (backend) => {
+    const { section, summary, config } = backend
+    if (!(summary.connectMs >= longConnectMs)) return undefined
+    const line = setting(section, 'timeout', 'connect')
+    const home = line ?? section
+    const check = slowestCheck(backend)
+    const waited = connectWaitMs(summary.connectMs, 1)
+    // Closing the sessions of a server also ends those that still wait for it.
+    const wait = summary.closesSessions && check ? { ...waited, highMs: Math.min(waited.highMs, silentMs(check).highMs) } : waited
+    const isUnknown = !line && config.isFragment
+    return {
+      at: home.at,
+      message: Number.isFinite(summary.connectMs)
+        ? `timeout connect is ${seconds(summary.connectMs)}.`
+        : `${section.name} has no timeout connect${isUnknown ? ', unless another file sets it' : ''}.`,
+      consequence: `If a control plane loses power, each connection that is sent there hangs for ${spanText(wait)}.`,
+      outages: isUnknown || !hasSeveral(backend) ? [] : [{ fault: 'control-plane-power', span: wait }],
+      correction: withSetting(home, section, 'timeout connect', '1s'),
+    }
+  },
+)
+
+const noRedispatch = backendRule(
+  {
+    id: 'no-redispatch',
+    title: 'haproxy does not try another API server',
+    explanation:
+      'Without `option redispatch`, haproxy repeats a failed connection attempt with the same server, and then closes the connection of ' +
+      'the client. With it and at least one retry, clients do not notice a server that has ended.',
+  },
+  (backend) => {
+    const { section, summary } = backend
+    if (summary.redispatch || !hasSeveral(backend)) return undefined
+    const check = slowestCheck(backend)
+    const failed = check && backendFailedMs(check)
+    const edits = editsOf(section)
+    return {
+      at: section.at,
+      message: `${section.name} does not repeat a failed connection attempt with another server.`,
+      consequence: `If an API server ends, its share of the new connections fails ${failed ? `for ${spanText(failed)}` : 'until it is back'}.`,
+      // A longer outage belongs to the finding about the check.
+      outages: failed && failed.highMs < seriousOutageMs ? [{ fault: 'apiserver-kill', span: failed }] : [],
+      correction: [
+        ...edits.addAfter(section, 'option redispatch 1'),
+        ...[...ownLines(section, 'option', 'redispatch'), ...ownLines(section, 'no', 'option', 'redispatch')].flatMap(edits.remove),
+        ...(summary.retries === 0 ? withSetting(section, section, 'retries', '2') : []),
+      ],
+    }
+  },
+)
+
+const sessionsKept = backendRule(
+  {
+    id: 'sessions-kept',
+    title: 'haproxy keeps the connections to an API server that is down',
+    explanation:
+      'Clients keep one connection for hours. When a server is marked as down, haproxy leaves those connections open, so each client has ' +
+      'to notice the failure itself. `on-marked-down shutdown-sessions` closes them, and the clients connect to another server.',
+  },
+  (backend) => {
+    const { section, summary, servers } = backend
+    if (summary.closesSessions || !hasSeveral(backend) || !servers[0]) return undefined
+    return {
+      at: servers[0].line.at,
+      message: `The connections to a server of ${section.name} stay open when it is marked as down.`,
+      consequence:
+        `If an API server hangs, Go clients that are connected to it wait ${spanText(keptConnectionMs({ http2: clientPing }))}, ` +
+        'and other clients until the idle timeout. New connections are not affected.',
+      correction: editsOf(servers[0].line).addAfter(section, 'default-server on-marked-down shutdown-sessions'),
+    }
+  },
+)
+
+/** Each kubelet, kube-proxy and controller keeps at least one connection. */
+const fewConnections = 500
+
+const throttled = backendRule(
+  {
+    id: 'throttled',
+    title: 'haproxy limits the connections to an API server',
+    explanation:
+      'In mode tcp, `maxconn` of a server counts connections, which clients keep for hours. `slowstart` lowers that limit after a ' +
+      'restart, when all clients connect at once. The API server has its own protection against overload.',
+  },
+  ({ section, servers }) => {
+    const limited = servers.find(({ options }) => {
+      const limit = Number(options.get('maxconn')?.value)
+      return limit > 0 && (limit < fewConnections || timeMs(options.get('slowstart')?.value) > 5000)
+    })
+    const option = limited?.options.get('maxconn')
+    if (!option) return undefined
+    return {
+      at: option.line.at,
+      message: `An API server gets at most ${option.value} connections${limited?.options.has('slowstart') ? ', and fewer after a restart' : ''}.`,
+      consequence: 'After a failure, the clients of all servers connect to those that are left. Clients beyond the limit wait in a queue.',
+      correction: [
+        ...editsOf(option.line).addAfter(section, 'default-server maxconn 0 slowstart 0'),
+        ...withoutOptions(option.line, section, ['maxconn', 'slowstart']),
+      ],
+    }
+  },
+)
+
+export const failoverRules = [slowDetection, connectTimeout, noRedispatch, sessionsKept, throttled]

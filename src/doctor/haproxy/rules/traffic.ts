@@ -1,0 +1,117 @@
+import type { Rule } from '../../program.js'
+import { editsOf } from '../../proxy/correction.js'
+import { isLoopback } from '../../proxy/endpoint.js'
+import { insecurePort } from '../../proxy/insecure-port.js'
+import { servesInsecurePort } from '../../proxy/recognise-api.js'
+import { idleRules, seconds } from '../../proxy/timeouts.js'
+import { apiBackendsOf, backendsOf, cluesOf, endsTls, listenersOf } from '../api-backends.js'
+import { isFrontend, modeOf, ownLines, setting } from '../config.js'
+import { haproxyReader } from '../parse.js'
+import { backendRule, withSetting } from './backend-rule.js'
+
+const idle = idleRules.map((rule) =>
+  backendRule(rule, ({ section, frontends, summary, idle: line }) => {
+    const verdict = rule.judge(summary.idleMs)
+    if (!line || !verdict) return undefined
+    return {
+      at: line.at,
+      message: `timeout ${line.words[1]} closes a connection to the API that is idle for ${seconds(summary.idleMs)}.`,
+      ...verdict,
+      correction:
+        line.words[1] === 'tunnel'
+          ? withSetting(line, section, 'timeout tunnel', '1h')
+          : [
+              ...frontends.flatMap((one) => withSetting(line, one, 'timeout client', '1h')),
+              ...withSetting(line, section, 'timeout server', '1h'),
+            ],
+    }
+  }),
+)
+
+const httpMode = backendRule(
+  {
+    id: 'http-mode',
+    title: 'haproxy does not pass TLS through to the API server',
+    explanation:
+      'kubelets and administrators prove their identity with client certificates, which only work if TLS ends at the API server. Use ' +
+      '`mode tcp` and no `ssl` on `bind` and `server`. A proxy that ends TLS on purpose can serve only clients with tokens.',
+  },
+  ({ section, frontends, servers }) => {
+    const encrypts = servers.find(({ options }) => options.has('ssl'))
+    const inHttp = [section, ...frontends].filter((one) => modeOf(one) === 'http')
+    const ending = frontends.find(endsTls)
+    const home = (ending && ownLines(ending, 'bind')[0]) ?? (inHttp[0] && setting(inHttp[0], 'mode')) ?? encrypts?.line
+    // A frontend in mode http with a backend in mode tcp does not start.
+    if (!home || (inHttp.length > 0 && modeOf(section) === 'tcp')) return undefined
+    const works = encrypts !== undefined && (ending !== undefined || modeOf(section) === 'http')
+    return {
+      at: home.at,
+      message: `The TLS connections of clients do not reach the servers of ${section.name} unchanged.`,
+      consequence: works
+        ? 'Client certificates do not reach the API server, so kubelets and kubeadm cannot use this address.'
+        : 'One side speaks TLS and the other does not, so no request reaches the API server.',
+      harm: works ? undefined : 'cuts-normal-use',
+      correction: [
+        ...[...new Set(inHttp)].flatMap((one) => withSetting(home, one, 'mode', 'tcp')),
+        ...(ending ? ['# Remove ssl and crt from bind.'] : []),
+        ...(encrypts ? ['# Replace ssl with check-ssl on the servers.'] : []),
+      ],
+    }
+  },
+)
+
+const proxyProtocol = backendRule(
+  {
+    id: 'proxy-protocol',
+    title: 'haproxy sends the PROXY protocol to the API server',
+    explanation: 'The API server does not know the PROXY protocol. It takes the header for a broken TLS handshake.',
+  },
+  ({ servers }) => {
+    const option = servers.flatMap(({ options }) => [...options.values()]).find(({ name }) => name.startsWith('send-proxy'))
+    if (!option) return undefined
+    return {
+      at: option.line.at,
+      message: `${option.name} sends a header that the API server does not understand.`,
+      consequence: 'Unless the server is another proxy, every TLS handshake fails.',
+      correction: editsOf(option.line).replace(option.line, option.line.raw.toSpliced(option.index, 1).join(' ')),
+    }
+  },
+)
+
+const insecure: Rule = {
+  ...insecurePort.rule,
+  id: 'haproxy/insecure-port',
+  *check(site) {
+    for (const { file, config } of site.read(haproxyReader))
+      for (const backend of backendsOf(config).filter((one) => servesInsecurePort(cluesOf(one)))) {
+        const { section, frontends } = backend
+        if (frontends.flatMap(listenersOf).every(({ address }) => address && isLoopback(address))) continue
+        const names = [...new Set([...frontends, section])].map(({ kind, name }) => `${kind} ${name}`)
+        yield { host: file.host, at: section.at, ...insecurePort.mistake(section.name), correction: [`# Remove ${names.join(' and ')}.`] }
+      }
+  },
+}
+
+const openAdmin: Rule = {
+  id: 'haproxy/open-admin',
+  title: 'Everybody in the network can switch API servers off in haproxy',
+  explanation: '`stats admin if TRUE` without `stats auth` lets every visitor of the statistics page disable servers.',
+  *check(site) {
+    for (const { file, config } of site.read(haproxyReader).filter(({ config }) => apiBackendsOf(config).length > 0))
+      for (const page of config.sections.filter(isFrontend)) {
+        const [admin] = ownLines(page, 'stats', 'admin', 'if', 'TRUE')
+        const guards = [['stats', 'auth'], ['stats', 'http-request'], ['http-request'], ['tcp-request']]
+        const isOpen = listenersOf(page).some(({ address }) => address && !isLoopback(address))
+        if (!admin || !isOpen || guards.some((start) => setting(page, ...start))) continue
+        yield {
+          host: file.host,
+          at: admin.at,
+          message: `The statistics page of ${page.name} accepts commands without a password.`,
+          consequence: 'Whoever reaches the port can take every API server out of service.',
+          correction: editsOf(admin).remove(admin),
+        }
+      }
+  },
+}
+
+export const trafficRules = [...idle, httpMode, proxyProtocol, insecure, openAdmin]

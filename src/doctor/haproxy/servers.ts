@@ -1,0 +1,68 @@
+import { type Endpoint, splitEndpoint } from '../proxy/endpoint.js'
+import { ancestry, type Line, type Section } from './config.js'
+import { serverValues } from './keywords.js'
+
+/** An option on a line `server` or `default-server`. `index` is its place among the words. */
+export interface ServerOption {
+  name: string
+  value: string | undefined
+  line: Line
+  index: number
+}
+
+export interface Server extends Endpoint {
+  name: string
+  line: Line
+  /** With those of `default-server`. An option that `no-` has switched off is absent. */
+  options: ReadonlyMap<string, ServerOption>
+}
+
+const firstOption: ReadonlyMap<string, number> = new Map([
+  ['default-server', 1],
+  ['server', 3],
+  ['server-template', 4],
+])
+
+/** Empty for lines that are not about servers. */
+export const optionsOn = (line: Line): ServerOption[] => {
+  const options: ServerOption[] = []
+  for (let index = firstOption.get(line.words[0] ?? '') ?? line.words.length; index < line.words.length; index++) {
+    const name = line.words[index]?.split('(', 1)[0] ?? ''
+    options.push({ name, line, index, value: serverValues.has(name) ? line.words[++index] : undefined })
+  }
+  return options
+}
+
+/** Without the prefix of the address family, such as `ipv4@`. */
+export const endpointOf = (text: string): Endpoint => splitEndpoint(text.replace(/^(ipv|tcp)[46]?@/, ''))
+
+const withOptions = (before: ReadonlyMap<string, ServerOption>, line: Line): Map<string, ServerOption> => {
+  const options = new Map(before)
+  for (const option of optionsOn(line)) {
+    if (option.name === 'enabled') options.delete('disabled')
+    else if (option.name.startsWith('no-')) options.delete(option.name.slice(3))
+    else options.set(option.name, option)
+  }
+  return options
+}
+
+/** The servers of a backend. `default-server` applies only to the servers after it. */
+export const serversOf = (section: Section): Server[] => {
+  const servers: Server[] = []
+  let defaults = new Map<string, ServerOption>()
+  for (const line of ancestry(section).flatMap(({ lines }) => lines)) {
+    const [keyword = '', name = ''] = line.words
+    const address = line.words[(firstOption.get(keyword) ?? 0) - 1]
+    if (keyword === 'default-server') defaults = withOptions(defaults, line)
+    else if (address !== undefined) servers.push({ name, line, ...endpointOf(address), options: withOptions(defaults, line) })
+  }
+  return servers
+}
+
+/** A line as it is written, without some options of servers. */
+export const lineWithout = (line: Line, names: readonly string[]): string => {
+  const dropped = optionsOn(line)
+    .filter(({ name }) => names.includes(name))
+    .flatMap(({ index, value }) => (value === undefined ? [index] : [index, index + 1]))
+  return line.raw.filter((_, index) => !dropped.includes(index)).join(' ')
+}

@@ -1,0 +1,49 @@
+import type { Position } from '../finding.js'
+
+export interface Directive {
+  name: string
+  values: string[]
+  at: Position
+  /** The line of its last value. */
+  endLine: number
+  block?: Block
+}
+
+export interface Block {
+  /** With those of included files. */
+  directives: Directive[]
+  /** A template or a file that was not given can add directives. */
+  incomplete: boolean
+  /** A template repeats some of its directives. */
+  repeats: boolean
+}
+
+/** Something that nginx refuses. */
+export interface Refusal {
+  at: Position
+  /** A sentence without its full stop. */
+  message: string
+  /** The directive as it should be, or advice as a comment. */
+  correction: string
+}
+
+export interface NginxConfig {
+  root: Block
+  /** The blocks `stream`, or what a fragment adds to one. */
+  streams: Block[]
+  /** The file is meant to be included in a block `stream` or `http`, which may supply settings. */
+  isFragment: boolean
+  refusals: Refusal[]
+}
+
+export const named = (block: Block | undefined, name: string): Directive[] => block?.directives.filter((one) => one.name === name) ?? []
+
+export const blocksNamed = (block: Block | undefined, name: string): (Directive & { block: Block })[] =>
+  named(block, name).filter((one): one is Directive & { block: Block } => one.block !== undefined)
+
+/** All directives, also those in blocks. */
+export const allIn = (block: Block): Directive[] => block.directives.flatMap((one) => [one, ...(one.block ? allIn(one.block) : [])])
+
+/** The value of a parameter such as `max_fails=3`. */
+export const parameter = ({ values }: Directive, name: string): string | undefined =>
+  values.find((value) => value.startsWith(`${name}=`))?.slice(name.length + 1)

@@ -1,0 +1,169 @@
+import { connectWaitMs } from '../../config/outage/api-server.js'
+import { type Mistake, spanText } from '../finding.js'
+import type { Rule } from '../program.js'
+import { editsOf, type Located } from '../proxy/correction.js'
+import { isLoopback } from '../proxy/endpoint.js'
+import { insecurePort } from '../proxy/insecure-port.js'
+import { servesInsecurePort } from '../proxy/recognise-api.js'
+import { idleRules, longConnectMs, seconds } from '../proxy/timeouts.js'
+import { apiRoutesOf, cluesOf, endsTls, type Route, routesOf, settingOf } from './api-streams.js'
+import { allIn, blocksNamed, named } from './config.js'
+import { nginxReader } from './parse.js'
+
+type ServedRoute = Route & { server: NonNullable<Route['server']> }
+
+/** A rule that looks at one block `server` for the API at a time. */
+const serverRule = (rule: Omit<Rule, 'check'>, check: (route: ServedRoute) => Mistake | undefined): Rule => ({
+  id: `nginx/${rule.id}`,
+  title: rule.title,
+  explanation: rule.explanation,
+  check: (site) =>
+    site.read(nginxReader).flatMap(({ file, config }) =>
+      apiRoutesOf(config).flatMap((route) => {
+        const mistake = route.server && check({ ...route, server: route.server })
+        return mistake ? [{ host: file.host, ...mistake }] : []
+      }),
+    ),
+})
+
+/** Sets a directive in the block `server`, so that other servers keep their value. */
+const withSetting = (home: Located, { server }: ServedRoute, name: string, value: string): string[] => {
+  const [own] = named(server.block, name)
+  const line = `${name} ${value};`
+  const anchor = own ?? named(server.block, 'proxy_pass')[0] ?? server
+  const sharesLine = [server, ...server.block.directives].some((one) => one !== anchor && one.at.line === anchor.at.line)
+  if (sharesLine) return [`# In the block server of line ${server.at.line}, set:`, line]
+  return own ? editsOf(home).replace(own, line) : editsOf(home).addAfter(anchor, line)
+}
+
+const hasSeveral = ({ summary }: Route): boolean => summary.servers.length > 1 || !summary.listsAllServers
+
+const unless = ({ mayInherit }: Route): string => (mayInherit ? ', unless another file sets it' : '')
+
+const broken: Rule = {
+  id: 'nginx/broken',
+  title: 'nginx refuses the file',
+  explanation:
+    'The rule checks braces, semicolons and quotes in the whole file, and the directives for proxies in `stream`. `nginx -t` on the ' +
+    'balancer checks the rest.',
+  check: (site) =>
+    site.read(nginxReader).flatMap(({ file, config }) =>
+      config.refusals.map((refusal) => ({
+        host: file.host,
+        at: refusal.at,
+        message: `${refusal.message}.`,
+        consequence: 'nginx does not start with this file. If it still runs with an earlier one, its next restart fails.',
+        harm: 'cannot-start' as const,
+        correction: refusal.correction.startsWith('#') ? [refusal.correction] : editsOf(refusal).replace(refusal, refusal.correction),
+      })),
+    ),
+}
+
+const idle = idleRules.map((rule) =>
+  serverRule(rule, (route) => {
+    const verdict = rule.judge(route.summary.idleMs)
+    if (!verdict) return undefined
+    const line = settingOf(route, 'proxy_timeout')
+    const home = line ?? route.server
+    return {
+      at: home.at,
+      message: line
+        ? `proxy_timeout closes a connection to the API that is idle for ${seconds(route.summary.idleMs)}.`
+        : `The idle timeout, proxy_timeout, has its default of 10 minutes${unless(route)}.`,
+      ...verdict,
+      correction: withSetting(home, route, 'proxy_timeout', '1h'),
+    }
+  }),
+)
+
+const connectTimeout = serverRule(
+  {
+    id: 'connect-timeout',
+    title: 'nginx waits long for a connection to an API server',
+    explanation:
+      'nginx learns of a machine without power only when the connection of a client times out, and it tries the machine again after each ' +
+      '`fail_timeout`. The rule reports 30 s or more; the default is 60 s. In one network, a second is enough.',
+  },
+  (route) => {
+    const { connectMs } = route.summary
+    if (!(connectMs >= longConnectMs) || !hasSeveral(route)) return undefined
+    const line = settingOf(route, 'proxy_connect_timeout')
+    const [home, wait] = [line ?? route.server, connectWaitMs(connectMs, 1)]
+    return {
+      at: home.at,
+      message: line ? `proxy_connect_timeout is ${seconds(connectMs)}.` : `proxy_connect_timeout has its default of 60 s${unless(route)}.`,
+      consequence: `If a control plane loses power, each connection that is sent there hangs for ${spanText(wait)}.`,
+      outages: !line && route.mayInherit ? [] : [{ fault: 'control-plane-power', span: wait }],
+      correction: withSetting(home, route, 'proxy_connect_timeout', '1s'),
+    }
+  },
+)
+
+const noRedispatch = serverRule(
+  {
+    id: 'no-redispatch',
+    title: 'nginx does not try another API server',
+    explanation: 'By default, nginx repeats a failed connection attempt with the next server. This file switches that off.',
+  },
+  (route) => {
+    const next = settingOf(route, 'proxy_next_upstream')
+    const line = next?.values[0] === 'off' ? next : settingOf(route, 'proxy_next_upstream_tries')
+    if (route.summary.redispatch || !line || !hasSeveral(route)) return undefined
+    return {
+      at: line.at,
+      message: `${line.name} ${line.values[0]} keeps nginx from trying another server.`,
+      consequence: 'While an API server is down, some connections fail each time that nginx tries it again.',
+      correction: withSetting(line, route, line.name, line === next ? 'on' : '0'),
+    }
+  },
+)
+
+const httpMode: Rule = {
+  id: 'nginx/http-mode',
+  title: 'nginx does not pass TLS through to the API server',
+  explanation:
+    'kubelets and administrators prove their identity with client certificates, which only work if TLS ends at the API server. Use a ' +
+    'block `stream` without `ssl`. A proxy that ends TLS on purpose can serve only clients with tokens.',
+  check: (site) =>
+    site.read(nginxReader).flatMap(({ file, config }) => {
+      const all = allIn(config.root)
+      const upstreams = all.filter(
+        ({ name, values, block }) =>
+          name === 'upstream' &&
+          /kube|k8s|k3s|master|api.?server/i.test(values[0] ?? '') &&
+          /:6443$/.test(named(block, 'server')[0]?.values[0] ?? ''),
+      )
+      const urls = new Set(upstreams.flatMap(({ values }) => [`https://${values[0]}`, `http://${values[0]}`]))
+      const inHttp = all.flatMap(({ block }) => blocksNamed(block, 'location')).flatMap(({ block }) => named(block, 'proxy_pass'))
+      const lines = [
+        ...inHttp.filter(({ values }) => urls.has(values[0]?.replace(/\/$/, '') ?? '')).slice(0, 1),
+        ...apiRoutesOf(config).flatMap((route) => (endsTls(route) ? named(route.server?.block, 'listen').slice(0, 1) : [])),
+      ]
+      return lines.map(({ at }) => ({
+        host: file.host,
+        at,
+        message: 'nginx ends the TLS connections of the clients of the API.',
+        consequence: 'Client certificates do not reach the API server, so kubelets and kubeadm cannot use this address.',
+        correction: ['# Use this, with the upstream, in a block stream:', 'server {', '  listen PORT;', '  proxy_pass UPSTREAM;', '}'],
+      }))
+    }),
+}
+
+const insecure: Rule = {
+  ...insecurePort.rule,
+  id: 'nginx/insecure-port',
+  check: (site) =>
+    site.read(nginxReader).flatMap(({ file, config }) =>
+      routesOf(config)
+        .filter((route) => servesInsecurePort(cluesOf(route)))
+        .filter(({ summary }) => summary.listeners.some(({ address }) => !address || !isLoopback(address)))
+        .map(({ summary: { at, backend } }) => ({
+          host: file.host,
+          at,
+          ...insecurePort.mistake(backend),
+          correction: [`# Remove the upstream ${backend} and the server that uses it.`],
+        })),
+    ),
+}
+
+export const nginxRules = [broken, ...idle, connectTimeout, noRedispatch, httpMode, insecure]

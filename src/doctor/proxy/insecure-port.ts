@@ -1,0 +1,16 @@
+import type { Mistake } from '../finding.js'
+
+/** The texts of the rule for port 8080 of the API server. */
+export const insecurePort = {
+  rule: {
+    title: 'The proxy publishes the insecure port of the API server',
+    explanation:
+      'Before Kubernetes 1.20, the API server could serve port 8080 without authentication or authorization. Later versions have no such ' +
+      'port. Use the TLS port, 6443.',
+  },
+  mistake: (backend: string): Omit<Mistake, 'correction'> => ({
+    message: `${backend} forwards to port 8080 of the API servers.`,
+    consequence: 'Whoever reaches the proxy administers the cluster and reads all Secrets. From Kubernetes 1.20 on, the port is closed.',
+    harm: 'exposes-data',
+  }),
+}

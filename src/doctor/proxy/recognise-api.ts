@@ -1,0 +1,51 @@
+/** What tells the purpose of a backend or upstream. */
+export interface Clues {
+  /** Its own name and those of its frontends. */
+  names: readonly string[]
+  serverPorts: readonly (number | undefined)[]
+  listenPorts: readonly (number | undefined)[]
+  /** False if the proxy ends TLS or reads HTTP. */
+  passesThrough: boolean
+}
+
+/** 16443 is the port of MicroK8s. */
+const apiPorts = [6443, 16_443]
+const kubernetes = /kube|k8s|k3s|k0s|rke|openshift|okd|ocp|talos/
+const controlPlane = /api|master|control|(^|[^a-z])cp([^a-z]|$)/
+/** Programs that are near Kubernetes in names, or that also use port 6443. */
+const others =
+  /ingress|traefik|istio|gateway|dashboard|router|apps|registry|konnectivity|etcd|oauth|keycloak|arcgis|esri|harbor|rancher.?ui/
+
+const named = ({ names }: Clues, ...patterns: RegExp[]): boolean =>
+  names.some((name) => patterns.every((pattern) => pattern.test(name.toLowerCase())))
+
+const hasApiPort = (ports: Clues['serverPorts']): boolean => ports.some((port) => port !== undefined && apiPorts.includes(port))
+
+const isCertain = (clues: Clues): boolean => {
+  if (!hasApiPort(clues.serverPorts)) return false
+  if (named(clues, others)) return named(clues, /api.?server|(kube|k8s).?api(?!.?gateway)/)
+  return clues.passesThrough || named(clues, kubernetes) || named(clues, /api.?server|master|control.?plane/)
+}
+
+const isLikely = (clues: Clues): boolean => {
+  if (named(clues, others) || clues.serverPorts.length === 0) return false
+  if (!clues.serverPorts.every((port) => port === undefined || [443, 7443, 8443].includes(port))) return false
+  if (named(clues, /kube.?api.?server/)) return true
+  if (!clues.passesThrough) return false
+  if (hasApiPort(clues.listenPorts) || named(clues, kubernetes, /api/)) return true
+  // Port 443 of a control plane is often an ingress.
+  return !clues.serverPorts.includes(443) && (named(clues, kubernetes, controlPlane) || named(clues, /^apiserver/))
+}
+
+/** The backends that serve the Kubernetes API: those with its usual port, or else those whose name or frontend says so. */
+export const servingApi = <Backend>(backends: readonly Backend[], cluesOf: (backend: Backend) => Clues): Backend[] => {
+  const certain = backends.filter((backend) => isCertain(cluesOf(backend)))
+  return certain.length > 0 ? certain : backends.filter((backend) => isLikely(cluesOf(backend)))
+}
+
+/** Whether a backend leads to the API server's former port without authentication. */
+export const servesInsecurePort = (clues: Clues): boolean =>
+  clues.serverPorts.length > 0 &&
+  clues.serverPorts.every((port) => port === 8080) &&
+  !named(clues, others) &&
+  named(clues, /kube|k8s/, /api|insecure/)

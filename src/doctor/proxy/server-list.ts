@@ -1,0 +1,211 @@
+import { isIP } from 'node:net'
+import type { Mistake } from '../finding.js'
+import type { Rule, Site, SourceFile } from '../program.js'
+import { editsOf } from './correction.js'
+import { isLoopback } from './endpoint.js'
+import { hasPlaceholder } from './placeholder.js'
+import type { ApiProxy, ProxiedServer } from './summary.js'
+
+/** What haproxy and nginx supply for the rules that they share. */
+export interface ProxyKind {
+  program: ApiProxy['program']
+  /** The proxies for the API whose settings are certain. */
+  proxies(site: Site): { file: SourceFile; proxy: ApiProxy }[]
+  serverLine(name: string, endpoint: string): string
+}
+
+const endpointOf = ({ address, port }: ProxiedServer): string => (port === undefined ? address : `${address}:${port}`)
+
+const distinct = (proxy: ApiProxy): string[] => [...new Set(proxy.servers.map(endpointOf))]
+
+/** A rule that looks at one proxy for the API at a time. */
+const proxyRule = (
+  kind: ProxyKind,
+  rule: Omit<Rule, 'check'>,
+  check: (proxy: ApiProxy, file: SourceFile, site: Site) => Mistake | undefined,
+): Rule => ({
+  ...rule,
+  id: `${kind.program}/${rule.id}`,
+  check: (site) =>
+    kind.proxies(site).flatMap(({ file, proxy }) => {
+      const mistake = check(proxy, file, site)
+      return mistake ? [{ host: file.host, ...mistake }] : []
+    }),
+})
+
+const oneBackend = (kind: ProxyKind): Rule =>
+  proxyRule(
+    kind,
+    {
+      id: 'one-backend',
+      title: 'The proxy has only one API server',
+      explanation:
+        'A proxy can only use the servers that it lists. With one, the API depends on that machine. List every control plane. If the ' +
+        'address is itself a virtual IP or a load balancer, silence the finding.',
+    },
+    (proxy) => {
+      const [server] = proxy.servers
+      if (!server || !proxy.listsAllServers || distinct(proxy).length > 1) return undefined
+      const port = server.port ?? 6443
+      const isLocal = isLoopback(server.address)
+      return {
+        at: server.at,
+        message: `${proxy.backend} has only one API server, ${endpointOf(server)}.`,
+        consequence: isLocal
+          ? 'If the API server on this host fails, clients must reach another host by other means.'
+          : `If ${server.address} fails, the API is down until it is repaired.`,
+        outages: isLocal ? [] : ['control-plane-power', 'apiserver-freeze'].map((fault) => ({ fault, span: 'until repaired' as const })),
+        correction: editsOf(server).addAfter(server, ...[2, 3].map((n) => kind.serverLine(`control-plane-${n}`, `ADDRESS-${n}:${port}`))),
+      }
+    },
+  )
+
+const twoBackends = (kind: ProxyKind): Rule =>
+  proxyRule(
+    kind,
+    {
+      id: 'two-backends',
+      title: 'The proxy has two API servers',
+      explanation:
+        'kubeadm runs an etcd member on each control plane by default. Two members both have to run, so two such control planes fail ' +
+        'twice as often as one. Two API servers are enough if etcd has three members on other machines.',
+    },
+    (proxy) => {
+      const last = proxy.servers.at(-1)
+      if (!last || !proxy.listsAllServers || distinct(proxy).length !== 2) return undefined
+      return {
+        at: last.at,
+        message: `${proxy.backend} has two API servers.`,
+        consequence: 'If etcd runs only on these two machines, the loss of either one stops the API until it is repaired.',
+        correction: editsOf(last).addAfter(last, kind.serverLine('control-plane-3', `ADDRESS-3:${last.port ?? 6443}`)),
+      }
+    },
+  )
+
+const duplicateBackend = (kind: ProxyKind): Rule =>
+  proxyRule(
+    kind,
+    {
+      id: 'duplicate-backend',
+      title: 'The proxy lists an API server twice',
+      explanation: 'Two lines with the same address are usually a copy that was not edited, so one control plane is missing from the list.',
+    },
+    (proxy) => {
+      const seen = new Set<string>()
+      for (const server of proxy.servers.filter(({ backup, address }) => !backup && !hasPlaceholder(address))) {
+        if (seen.has(endpointOf(server)))
+          return {
+            at: server.at,
+            message: `${proxy.backend} lists ${endpointOf(server)} twice.`,
+            consequence: 'The proxy has fewer API servers than it seems, and a failure of this one affects a larger share of the clients.',
+            correction: editsOf(server).replace(server, kind.serverLine(server.name, `ADDRESS:${server.port ?? 6443}`)),
+          }
+        seen.add(endpointOf(server))
+      }
+      return undefined
+    },
+  )
+
+const loop = (kind: ProxyKind): Rule =>
+  proxyRule(
+    kind,
+    {
+      id: 'loop',
+      title: 'The proxy forwards to itself',
+      explanation:
+        'A server has the address and port on which the proxy listens. Either it is the virtual IP, which does not belong in the list, or ' +
+        'it is an API server on the same host, and only one of the two programs can have the port.',
+    },
+    (proxy) => {
+      const own = new Set(proxy.listeners.flatMap(({ address, port }) => (address && port ? [`${address}:${port}`] : [])))
+      const server = proxy.servers.find((one) => own.has(endpointOf(one)) || (isLoopback(one.address) && own.has(`*:${one.port}`)))
+      if (!server) return undefined
+      return {
+        at: server.at,
+        message: `The server ${endpointOf(server)} is an address on which ${kind.program} itself listens.`,
+        consequence: 'Connections return to the proxy instead of reaching an API server, or one of the two programs cannot open its port.',
+        harm: 'cuts-normal-use',
+        correction: [
+          '# If an API server has this address, let the proxy listen on port 8443. Otherwise:',
+          ...editsOf(server).remove(server),
+        ],
+      }
+    },
+  )
+
+const flagOf = (text: string, name: string): string | undefined => new RegExp(`^[ \\t-]*["']?--${name}=([^\\s"']+)`, 'm').exec(text)?.[1]
+
+/** The static pods of API servers, by host. */
+const apiServersOf = (site: Site): { host: string; text: string }[] =>
+  site.survey.hosts.flatMap(({ name, files }) =>
+    files.filter(({ path }) => name !== '' && /(^|\/)kube-apiserver\.yaml$/.test(path)).map(({ text }) => ({ host: name, text })),
+  )
+
+const portTaken = (kind: ProxyKind): Rule =>
+  proxyRule(
+    kind,
+    {
+      id: 'port-taken',
+      title: 'The proxy and the API server of a host need the same port',
+      explanation:
+        'By default, an API server listens on port 6443 of all addresses. A proxy on the same host needs another port, such as 8443.',
+    },
+    (proxy, file, site) => {
+      const beside = apiServersOf(site).find(({ host }) => host === file.host)
+      if (!beside || !['0.0.0.0', '::', undefined].includes(flagOf(beside.text, 'bind-address'))) return undefined
+      const port = Number(flagOf(beside.text, 'secure-port') ?? 6443)
+      const listener = proxy.listeners.find((one) => one.port === port && one.address === '*')
+      if (!listener) return undefined
+      return {
+        at: listener.at,
+        message: `${kind.program} and the API server of ${file.host} both listen on port ${port} of all addresses.`,
+        consequence: 'The program that starts second cannot start.',
+        harm: 'cannot-start',
+        correction: [
+          ...editsOf(listener).replace(listener, kind.program === 'haproxy' ? 'bind :8443' : 'listen 8443;'),
+          '# Then use port 8443 in controlPlaneEndpoint and in all kubeconfigs.',
+        ],
+      }
+    },
+  )
+
+/** The addresses of API servers that other files name, with the file's host. */
+const knownElsewhere = (kind: ProxyKind, proxy: ApiProxy, site: Site, listed: ReadonlySet<string>): { host: string; address: string }[] => {
+  const advertised = apiServersOf(site).map(({ host, text }) => ({ host, address: flagOf(text, 'advertise-address') ?? '' }))
+  const peers = kind
+    .proxies(site)
+    .filter((peer) => peer.file.host !== undefined && peer.proxy.backend === proxy.backend)
+    .map((peer) => peer.proxy.servers.map(({ address }) => ({ host: peer.file.host ?? '', address })))
+  // A list without a common address belongs to another cluster or network.
+  return [advertised, ...peers].filter((list) => list.some(({ address }) => listed.has(address))).flat()
+}
+
+const missingBackend = (kind: ProxyKind): Rule =>
+  proxyRule(
+    kind,
+    {
+      id: 'missing-backend',
+      title: 'The proxy lacks an API server that another host knows',
+      explanation: 'Every balancer must list every control plane. A difference often shows only after the virtual IP has moved.',
+    },
+    (proxy, file, site) => {
+      const last = proxy.servers.at(-1)
+      const listed = new Set(proxy.servers.map(({ address }) => address))
+      if (!last || file.host === undefined || !proxy.listsAllServers || [...listed].some((one) => !isIP(one) || isLoopback(one)))
+        return undefined
+      const missing = knownElsewhere(kind, proxy, site, listed).find(
+        ({ address }) => isIP(address) && !isLoopback(address) && !listed.has(address),
+      )
+      if (!missing) return undefined
+      return {
+        at: proxy.at,
+        message: `${proxy.backend} lacks the API server ${missing.address}, which the files of ${missing.host} name.`,
+        consequence: 'If the listed servers fail, this proxy has no API server, although one still works.',
+        correction: editsOf(proxy).addAfter(last, kind.serverLine(`api-${missing.address}`, `${missing.address}:${last.port ?? 6443}`)),
+      }
+    },
+  )
+
+/** The rules for the list of servers and the address of the proxy. */
+export const serverListRules = (kind: ProxyKind): Rule[] =>
+  [oneBackend, twoBackends, duplicateBackend, missingBackend, loop, portTaken].map((rule) => rule(kind))
