@@ -23,7 +23,7 @@ export const runInside = async (
   root: string,
   files: Record<string, string>,
   argv: string[],
-  options: { address?: string; programs?: string } = {},
+  options: { address?: string; programs?: string; timeoutMs?: number } = {},
 ): Promise<Ran> => {
   const scratch = mkdtempSync(join(tmpdir(), 'quorate-real-'))
   try {
@@ -53,7 +53,7 @@ exec chroot memory/root ${argv.map(quote).join(' ')}
       execFile(
         'unshare',
         ['--net', '--mount', '--pid', '--fork', '--kill-child', '--propagation', 'private', 'sh', join(scratch, 'run')],
-        { timeout: 30_000, killSignal: 'SIGKILL' },
+        { timeout: options.timeoutMs ?? 30_000, killSignal: 'SIGKILL' },
         (error, stdout, stderr) => done({ exit: error ? Number(error.code ?? -1) : 0, output: stdout + stderr }),
       )
     })

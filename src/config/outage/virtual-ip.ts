@@ -13,24 +13,56 @@ const onItsWayMs = 100
 /** Priorities of standbys start at 250 and decrease by 20: 230 for the standby of two balancers, less for the last of more. */
 const priorityOfLast = (balancerCount: number): number => Math.max(1, 250 - 20 * (Math.max(2, balancerCount) - 1))
 
-/** RFC 9568, 6.1: ((256 - priority) / 256) adverts in VRRP 3, of a second in VRRP 2. */
-const skewMs = (timing: Timing, priority: number): number => ((256 - priority) / 256) * timing.vrrpAdvertMs
+/** What decides when a standby takes over. `priorities`: the range of the standby that does. */
+export interface VrrpTimes {
+  advertMs: number
+  version: 2 | 3
+  priorities: { highest: number; lowest: number }
+}
 
-/** The holder stops responding (power, network): 3 adverts and the skew time, minus the time since its last advert (RFC 9568, 6.1). */
-export const virtualIpMoveMs = (timing: Timing, balancerCount = 2): Span =>
+const timesOf = (timing: Timing, balancerCount: number): VrrpTimes => ({
+  advertMs: timing.vrrpAdvertMs,
+  version: 3,
+  priorities: { highest: 250, lowest: priorityOfLast(balancerCount) },
+})
+
+/** RFC 9568, 6.1: ((256 - priority) / 256) adverts in VRRP 3, of a second in VRRP 2. */
+const skewMs = ({ advertMs, version }: VrrpTimes, priority: number): number => ((256 - priority) / 256) * (version === 3 ? advertMs : 1000)
+
+/**
+ * The standby waits 3 adverts and the skew time, minus the time since the last advert (RFC 9568, 6.1). It also does if the holder only
+ * lowers its priority, because it discards such adverts.
+ */
+export const missedAdvertsMs = (times: VrrpTimes): Span =>
   span(
-    2 * timing.vrrpAdvertMs + skewMs(timing, 250),
-    onItsWayMs + 3 * timing.vrrpAdvertMs + skewMs(timing, priorityOfLast(balancerCount)) + announceMs,
-    `3 missed VRRP adverts of ${timing.vrrpAdvertMs} ms`,
+    2 * times.advertMs + skewMs(times, times.priorities.highest),
+    onItsWayMs + 3 * times.advertMs + skewMs(times, times.priorities.lowest) + announceMs,
+    `3 missed VRRP adverts of ${times.advertMs} ms`,
   )
 
-/** The holder stops cleanly and sends an advert with priority 0, so the standby waits only for the skew time (RFC 9568, 6.4.3). */
-export const virtualIpHandOverMs = (timing: Timing, balancerCount = 2): Span =>
+/** The holder sends an advert with priority 0, so the standby waits only for the skew time (RFC 9568, 6.4.3). */
+export const releasedMs = (times: VrrpTimes): Span =>
   span(
     0,
-    onItsWayMs + skewMs(timing, priorityOfLast(balancerCount)) + announceMs,
+    onItsWayMs + skewMs(times, times.priorities.lowest) + announceMs,
     'released by its holder, so the other balancer waits only for the VRRP skew time',
   )
+
+/** The holder stops responding (power, network). */
+export const virtualIpMoveMs = (timing: Timing, balancerCount = 2): Span => missedAdvertsMs(timesOf(timing, balancerCount))
+
+/** The holder stops cleanly. */
+export const virtualIpHandOverMs = (timing: Timing, balancerCount = 2): Span => releasedMs(timesOf(timing, balancerCount))
+
+/**
+ * Time until a `vrrp_script` has failed `fall` times, if each run takes `runMs`. keepalived starts runs at fixed times, and skips one while
+ * the previous one has not ended.
+ */
+export const failedChecksMs = ({ intervalMs, fall }: { intervalMs: number; fall: number }, runMs: number, because: string): Span => {
+  const untilLastMs = (fall - 1) * intervalMs * Math.max(1, Math.ceil(runMs / intervalMs))
+  const skippedMs = runMs > 0 && runMs % intervalMs === 0 ? (fall - 1) * intervalMs : 0
+  return span(untilLastMs + runMs, intervalMs + untilLastMs + skippedMs + runMs, because)
+}
 
 /** How often the holder announces the address even without a conflict (render/keepalived.ts). */
 export const announceAgainMs = 1000
@@ -69,7 +101,7 @@ export const proxyGoneSeenMs = (timing: Timing): Span => {
   // Worst case: the proxy stops just after the last attempt of a run.
   if (quick) return span(0, periodMs - looksMs + askedMs, `refused at the next check, ${intervalMs} ms apart`)
   const because = `${fall} refused checks ${intervalMs} ms apart`
-  return span((fall - 1) * periodMs, fall * periodMs, because)
+  return failedChecksMs({ intervalMs: periodMs, fall }, 0, because)
 }
 
 /** The proxy is frozen: each attempt times out. */

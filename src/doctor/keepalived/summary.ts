@@ -2,9 +2,9 @@ import type { Place } from '../proxy/summary.js'
 
 /**
  * What a check looks at. `process`: only whether a process runs or a port accepts connections. `request`: whether something answers.
- * `never-fails`: a script that cannot report a failure. `unknown`: the script is not given, or not understood.
+ * `unknown`: the script is not given, or not understood.
  */
-export type CheckKind = 'process' | 'request' | 'never-fails' | 'unknown'
+export type CheckKind = 'process' | 'request' | 'unknown'
 
 /** A check that an instance really uses: those that keepalived ignores are left out. */
 export interface VrrpCheck {

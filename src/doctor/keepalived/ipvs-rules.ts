@@ -1,0 +1,115 @@
+import { span } from '../../config/outage/span.js'
+import { seriousOutageMs, spanText } from '../finding.js'
+import type { Rule, Site } from '../program.js'
+import { at, nameOfKubernetes } from './balancers.js'
+import { allOf, type Block, lastOf, numberOf } from './blocks.js'
+import { keepalivedReader } from './reader.js'
+
+/** The `virtual_server` blocks for the API. */
+const servicesOf = (site: Site): { service: Block; servers: Block[]; partial: boolean; isTemplate: boolean }[] =>
+  site.read(keepalivedReader).flatMap(({ file, config }) =>
+    allOf(config[0]?.top ?? [], 'virtual_server')
+      .map((service) => ({
+        service,
+        servers: allOf(service.children, 'real_server'),
+        partial: config[0]?.partial === true,
+        isTemplate: /\{[%{]|<%|%\{/.test(file.text),
+      }))
+      .filter(({ service, servers }) =>
+        [service, ...servers].some(
+          ({ words: [, , port = ''] }) => /^1?6443$/.test(port) || (port === '8443' && nameOfKubernetes.test(file.text)),
+        ),
+      ),
+  )
+
+const checkOf = ({ children }: Block): Block | undefined => children.find(({ words }) => /_(CHECK|GET)$/.test(words[0] ?? ''))
+
+const readinessCheck = [
+  'SSL_GET {',
+  '  url {',
+  '    path /readyz',
+  '    status_code 200',
+  '  }',
+  '  connect_timeout 2',
+  '  retry 1',
+  '  delay_before_retry 1',
+  '}',
+]
+
+const oneServer: Rule = {
+  id: 'keepalived/one-real-server',
+  title: 'A virtual server forwards to one machine',
+  explanation: 'With one real_server, it does not help that the virtual IP moves: every holder forwards to the same machine.',
+  *check(site) {
+    const services = servicesOf(site)
+    for (const { service, servers, partial, isTemplate } of services) {
+      const [only] = servers
+      const target = only?.words[1] ?? ''
+      if (!only || servers.length > 1 || partial || isTemplate || !/^(?!127\.)[\d.]+$/.test(target)) continue
+      // Each balancer may forward to its own machine.
+      if (services.some((other) => other.service.words[1] === service.words[1] && other.servers.some(({ words }) => words[1] !== target)))
+        continue
+      yield {
+        ...at(only),
+        message: `${target} is the only real_server of the API.`,
+        consequence: `If ${target} fails, the API is down until it is repaired.`,
+        outages: [{ fault: 'control-plane-power', span: 'until repaired' }],
+        correction: ['# Add a real_server block for each control plane.'],
+      }
+    }
+  },
+}
+
+const noReadiness: Rule = {
+  id: 'keepalived/no-readiness',
+  title: 'A virtual server does not ask whether an API server is ready',
+  explanation: 'An API server that hangs or has lost etcd still accepts connections, so TCP_CHECK succeeds. /readyz fails.',
+  *check(site) {
+    for (const { servers, partial, isTemplate } of servicesOf(site)) {
+      const server = servers.find((one) => [undefined, 'TCP_CHECK', 'PING_CHECK'].includes(checkOf(one)?.words[0]))
+      if (!server || partial || (servers.length < 2 && !isTemplate)) continue
+      const check = checkOf(server)
+      yield {
+        ...at(check ?? server),
+        message: check ? `${check.words[0]} succeeds for an API server that is not ready.` : 'This real_server has no check.',
+        consequence: `If an API server ${check ? 'hangs or loses etcd' : 'fails'}, its share of the connections fails until somebody repairs it.`,
+        outages: ['apiserver-freeze', 'apiserver-etcd-cut', ...(check ? [] : ['control-plane-power'])].map((fault) => ({
+          fault,
+          span: 'until repaired',
+        })),
+        correction: readinessCheck,
+      }
+    }
+  },
+}
+
+const slowServerCheck: Rule = {
+  id: 'keepalived/slow-server-check',
+  title: 'A virtual server notices a failed API server late',
+  explanation:
+    'Checks are delay_loop seconds apart, 60 by default. A machine that does not respond is removed after connect_timeout for the first ' +
+    'attempt and for each retry, with delay_before_retry between them.',
+  *check(site) {
+    for (const { service, servers } of servicesOf(site)) {
+      const [server] = servers
+      const check = server && checkOf(server)
+      if (!check || servers.length < 2 || !/^(TCP_CHECK|HTTP_GET|SSL_GET)$/.test(check.words[0] ?? '')) continue
+      const isTcp = check.words[0] === 'TCP_CHECK'
+      const lines = [...service.children, ...server.children, ...check.children]
+      const value = (keyword: string, absent: number): number => numberOf(lines, keyword, absent) ?? Number.NaN
+      const retries = value('retry', isTcp ? 1 : value('nb_get_retry', 1))
+      const attempts = (retries + 1) * value('connect_timeout', 5) + retries * value('delay_before_retry', isTcp ? 1 : 3)
+      const outage = span(attempts * 1000, (attempts + value('delay_loop', 60)) * 1000, `${retries + 1} checks without an answer`)
+      if (!(outage.highMs >= seriousOutageMs)) continue
+      yield {
+        ...at(lastOf(service.children, 'delay_loop') ?? service),
+        message: `An API server is checked every ${value('delay_loop', 60)} s, and ${retries + 1} attempts must fail.`,
+        consequence: `If a control plane fails, its share of the new connections fails for ${spanText(outage)}.`,
+        outages: [{ fault: 'control-plane-power', span: outage }],
+        correction: ['delay_loop 2', '# In each real_server:', ...readinessCheck],
+      }
+    }
+  },
+}
+
+export const ipvsRules: readonly Rule[] = [oneServer, noReadiness, slowServerCheck]

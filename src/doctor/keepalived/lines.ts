@@ -1,0 +1,115 @@
+import { BeyondLimit, checkNesting, limits } from '../limits.js'
+import type { Siblings, SourceFile } from '../program.js'
+
+/** A line as keepalived's parser sees it. Each brace is a line of its own. */
+export interface Line {
+  words: string[]
+  file: SourceFile
+  line: number
+}
+
+export interface Lines {
+  lines: Line[]
+  /** The machines that conditions select (`@lb-1 priority 100`). */
+  names: Set<string>
+  /** Some lines are not known: an included file is missing, or a template inserts them. */
+  partial: boolean
+  /** A template chooses between lines, so a keyword may occur once in each branch. */
+  branches: boolean
+}
+
+/** Stands for a value that a template fills in. */
+export const placeholder = '$?'
+
+/** keepalived's MAXBUF. Definitions cannot make a line longer. */
+const longestLine = 1024
+
+/** `#` and `!` begin a comment anywhere outside double quotes, also within a word. */
+const withoutComment = (text: string): string => {
+  let quoted = false
+  for (let i = 0; i < text.length; i++) {
+    if (text[i] === '\\') i++
+    else if (text[i] === '"') quoted = !quoted
+    else if (!quoted && (text[i] === '#' || text[i] === '!')) return text.slice(0, i).trim()
+  }
+  return text.trim()
+}
+
+const templateStatement =
+  /\{%.{0,300}?%\}|\{#.{0,300}?#\}|<%[^=].{0,300}?%>|%\{.{0,300}?\}|\{\{-? *(?:if|else|end|range|with)\b.{0,300}?\}\}/g
+const templateValue = /\{\{.{0,300}?\}\}|<%=.{0,300}?%>|#\{[^{}]{0,300}\}/g
+
+/** Splits at braces outside quotes, then into words. A script keeps its arguments: `"a b"` is one word. */
+const split = (text: string): string[][] => {
+  const lines: string[][] = [[]]
+  for (const [word, quoted] of text.matchAll(/"([^"]*)"?|[{}]|[^\s"{}]+/g)) {
+    if (word === '{' || word === '}') lines.push([word], [])
+    else lines.at(-1)?.push(quoted ?? word)
+  }
+  return lines.filter((words) => words.length > 0)
+}
+
+/**
+ * Does what keepalived does before it looks at keywords (keepalived.conf(5), "Configuration file syntax"): comments, conditions, definitions
+ * and includes. `name` is the host name that conditions compare with. Throws BeyondLimit.
+ */
+export const readLines = (main: SourceFile, siblings: Siblings, name: string | undefined): Lines => {
+  const result: Lines = { lines: [], names: new Set(), partial: false, branches: false }
+  const definitions = new Map<string, string>()
+  let budget = 4 * limits.fileBytes
+
+  const unknownLines = (file: SourceFile, line: number, reason: string): void => {
+    result.partial = true
+    siblings.skip(file, line, reason)
+  }
+
+  const take = (whole: string, file: SourceFile, line: number, depth: number): void => {
+    checkNesting(depth)
+    budget -= whole.length + 16
+    if (budget < 0) throw new BeyondLimit('its includes and definitions expand to too many lines')
+    const [condition = '', not, named] = /^@(\^?)(\S+)\s*/.exec(whole) ?? []
+    // `@NAME@` is a placeholder of autoconf and of many installation scripts.
+    if (named?.endsWith('@')) return void unknownLines(file, line, 'a template inserts lines here')
+    if (named !== undefined && not === '') result.names.add(named)
+    if (named !== undefined && (named === name) === (not === '^')) return
+    const text = whole.slice(condition.length)
+    const [, defined, value = ''] = /^\$([A-Za-z_]\w*)\s*=\s*(.*)$/s.exec(text) ?? []
+    if (defined) return void definitions.set(defined, value)
+    if (/^~(SEQ|LST)/.test(text)) return void unknownLines(file, line, `${text.slice(0, 4)} is not expanded`)
+    const used = [...text.matchAll(/\$\{(\w+)\}|\$(\w+)/g)].find((match) => definitions.has(match[1] ?? match[2] ?? ''))
+    if (used) {
+      const expanded = text.slice(0, used.index) + definitions.get(used[1] ?? used[2] ?? '') + text.slice(used.index + used[0].length)
+      for (const one of expanded.split('\n')) take(one.slice(0, longestLine).trim(), file, line, depth + 1)
+      return
+    }
+    const pattern = /^include[rmwba]?\s+(.+)$/.exec(text)?.[1]
+    if (pattern !== undefined) {
+      const found = siblings.include(pattern, file, line)
+      if (found.length === 0) result.partial = true
+      for (const one of found) read(one, depth + 1)
+      return
+    }
+    for (const words of split(text.replace(/\$\{[^{}]{0,300}\}/g, () => placeholder))) result.lines.push({ words, file, line })
+  }
+
+  const read = (file: SourceFile, depth: number): void => {
+    const lines = file.text.split('\n').map((raw) => {
+      const plain = raw.slice(0, longestLine).replace(templateStatement, () => {
+        result.branches = true
+        return ''
+      })
+      return withoutComment(plain.replace(templateValue, () => placeholder))
+    })
+    for (let i = 0; i < lines.length; i++) {
+      const line = i + 1
+      const parts = [lines[i] ?? '']
+      // Only a definition continues on the next line.
+      const isDefinition = /^(@\S+\s+)?\$\w+\s*=/.test(parts[0] ?? '')
+      while (isDefinition && lines[i]?.endsWith('\\')) parts.push(lines[++i] ?? '')
+      take(isDefinition ? parts.map((part) => part.replace(/\\$/, '')).join('\n') : (parts[0] ?? ''), file, line, depth)
+    }
+  }
+
+  read(main, 0)
+  return result
+}

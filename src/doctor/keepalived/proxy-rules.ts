@@ -1,0 +1,161 @@
+import { parseAddress } from '../../base/ipv4.js'
+import type { SurveyedHost } from '../../model/survey.js'
+import type { Rule, Site } from '../program.js'
+import type { ApiProxy, ProxyListener } from '../proxy/summary.js'
+import { apiBalancersOf, at, type Balancer, balancersOf, proxiesOn } from './balancers.js'
+import { lastOf } from './blocks.js'
+
+const listenLine = ({ program }: ApiProxy, { port }: ProxyListener, address: string): string =>
+  program === 'haproxy'
+    ? `bind ${address}:${port}${address === '*' ? '' : ' transparent'}`
+    : `listen ${address === '*' ? '' : `${address}:`}${port};`
+
+const network = (address: string): string => address.replace(/\d+$/, '')
+const isPlain = ({ address = '' }: ProxyListener): boolean => parseAddress(address) !== undefined
+
+/** The first instance of each configuration stands for its machine. */
+const machinesOf = (site: Site): (Balancer & { virtualIps: string[] })[] =>
+  apiBalancersOf(site)
+    .filter((one, i, all) => all.findIndex(({ config }) => config === one.config) === i)
+    .map((one) => ({ ...one, virtualIps: one.config.instances.flatMap(({ addresses }) => addresses) }))
+
+const notListening: Rule = {
+  id: 'keepalived/proxy-not-listening',
+  title: 'The proxy does not listen on the virtual IP',
+  explanation:
+    'Clients connect to the virtual IP, so the proxy must listen on it or on all addresses. If the file names the address of one ' +
+    'machine and is copied to another, the proxy there does not start, or serves nobody.',
+  *check(site) {
+    for (const { name, file, proxies, virtualIps, config } of machinesOf(site)) {
+      const listeners = proxies.flatMap((proxy) => proxy.listeners.map((listener) => ({ proxy, listener })))
+      const first = listeners.find(({ listener }) => !listener.address?.startsWith('127.'))
+      const isKnown = !config.partial && config.instances.every((one) => one.addresses.length === one.addressLines.length)
+      const [virtualIp] = virtualIps
+      if (
+        !first ||
+        !virtualIp ||
+        !isKnown ||
+        listeners.some(({ listener }) => !isPlain(listener) || virtualIps.includes(listener.address ?? ''))
+      )
+        continue
+      const { address = '' } = first.listener
+      // IPVS forwards to the proxy. Loose files of two networks do not belong together.
+      if (lastOf(config.top, 'virtual_server') || (file.host === undefined && network(address) !== network(virtualIp))) continue
+      yield {
+        host: file.host,
+        at: first.listener.at,
+        message: `${first.proxy.program} listens on ${address}, but the virtual IP is ${virtualIp}.`,
+        consequence: `While ${name} holds the virtual IP, connections to the API are refused.`,
+        harm: 'cuts-normal-use',
+        correction: [listenLine(first.proxy, first.listener, virtualIp)],
+      }
+    }
+  },
+}
+
+/** Undefined if nothing shows the setting. */
+const allowsNonlocal = (host: SurveyedHost | undefined): boolean | undefined => {
+  if (host?.live) return host.live.nonlocalBind
+  const values = (host?.files ?? []).flatMap(({ text }) => /^[ \t]*net[./]ipv4[./]ip_nonlocal_bind[ \t]*=[ \t]*(\d)/m.exec(text)?.[1] ?? [])
+  return values.length === 0 ? undefined : values.includes('1')
+}
+
+const nonlocalBind: Rule = {
+  id: 'keepalived/nonlocal-bind',
+  title: 'The proxy listens on an address that its machine does not have',
+  explanation:
+    'A standby does not have the virtual IP, so a proxy that listens on it does not start there, unless net.ipv4.ip_nonlocal_bind is 1 ' +
+    'or haproxy binds with transparent. Without a host or its sysctl files, this is a warning.',
+  *check(site) {
+    for (const { name, file, proxies, virtualIps, instance, live } of machinesOf(site)) {
+      const allowed = allowsNonlocal(site.survey.hosts.find((host) => host.name === (file.host ?? '')))
+      const startsProxy = ['notify', 'notify_master'].some((keyword) => lastOf(instance.block.children, keyword))
+      for (const proxy of allowed ? [] : proxies)
+        for (const listener of proxy.listeners.filter((one) => isPlain(one) && !one.transparent)) {
+          const { address = '' } = listener
+          const isVirtual = virtualIps.includes(address)
+          const isOfPeer = instance.peers.includes(address) && address !== instance.source && instance.source !== undefined
+          const isAbsent =
+            live &&
+            !address.startsWith('127.') &&
+            !Object.values(live.addresses)
+              .flat()
+              .some((one) => one.startsWith(`${address}/`))
+          if (isVirtual ? startsProxy : !isOfPeer && !isAbsent) continue
+          const isCertain = allowed === false || !isVirtual
+          yield {
+            host: file.host,
+            at: listener.at,
+            message: `${proxy.program} listens on ${address}, which ${isVirtual ? 'a standby does not have' : 'is not an address of this machine'}.`,
+            consequence: `${allowed === false ? 'The' : 'Unless net.ipv4.ip_nonlocal_bind is 1, the'} proxy does not start on ${name}${isVirtual ? ' while another machine holds the virtual IP' : ''}.`,
+            harm: isCertain ? 'cannot-start' : undefined,
+            correction:
+              isVirtual && proxy.program === 'nginx'
+                ? ['# In /etc/sysctl.d/90-virtual-ip.conf:', 'net.ipv4.ip_nonlocal_bind = 1']
+                : [listenLine(proxy, listener, virtualIps[0] ?? '*')],
+          }
+        }
+    }
+  },
+}
+
+const loop: Rule = {
+  id: 'keepalived/proxy-loop',
+  title: 'The proxy forwards to the virtual IP',
+  explanation:
+    'The servers of the proxy must be the API servers. A connection to the virtual IP and the port of the proxy returns to the proxy.',
+  *check(site) {
+    for (const { file, proxies, virtualIps } of machinesOf(site))
+      for (const { servers, listeners, program } of proxies)
+        for (const server of servers)
+          if (virtualIps.includes(server.address) && listeners.some(({ address, port }) => address === '*' && port === server.port))
+            yield {
+              host: file.host,
+              at: server.at,
+              message: `The server ${server.address}:${server.port} is the virtual IP, where ${program} itself listens.`,
+              consequence: 'Connections return to the proxy until it has none left, and never reach an API server that way.',
+              harm: 'cuts-normal-use',
+              correction: ['# Name the address of each control plane instead.'],
+            }
+  },
+}
+
+const oneBalancer: Rule = {
+  id: 'keepalived/one-balancer',
+  title: 'There is only one load balancer',
+  explanation:
+    'Several API servers behind one proxy are as available as that proxy. This rule needs the hosts of a cluster, or a folder for each ' +
+    'of them. It cannot see whether two balancers are virtual machines on one computer.',
+  *check(site) {
+    const hosts = site.survey.hosts.filter(({ name }) => name !== '')
+    if (hosts.length < 2 || site.survey.unreached?.some(({ roles }) => roles.includes('balancer'))) return
+    for (const { name, instance, peers } of apiBalancersOf(site))
+      if (peers.length === 0 && instance.addresses.length > 0 && instance.peers.every((peer) => peer === instance.source))
+        yield {
+          ...at(instance.block),
+          message: `No other examined host has the virtual IP ${instance.addresses[0]} in its configuration.`,
+          consequence: `Unless another balancer exists, the API is down for as long as ${name} is.`,
+          correction: ['# Give doctor the other balancers too, or add one with the same instance and a lower priority.'],
+        }
+    if (balancersOf(site).length > 0) return
+    const serves = ({ listeners }: ApiProxy): boolean =>
+      listeners.some(({ address }) => address !== undefined && !/^(127\.|::1|localhost)/.test(address))
+    const [only, ...others] = hosts.flatMap((host) =>
+      proxiesOn(site, host.name)
+        .filter(serves)
+        .slice(0, 1)
+        .map((proxy) => ({ host, proxy })),
+    )
+    if (!only || others.length > 0 || only.proxy.servers.length < 2) return
+    yield {
+      host: only.host.name,
+      at: only.proxy.at,
+      message: `${only.host.name} is the only host with a proxy for the API, and there is no virtual IP.`,
+      consequence: `If ${only.host.name} fails, the API is down until it is repaired.`,
+      outages: ['holder-power', 'proxy-stop', 'proxy-freeze'].map((fault) => ({ fault, span: 'until repaired' })),
+      correction: ['# Run the same proxy on a second machine, and keepalived with a virtual IP on both.'],
+    }
+  },
+}
+
+export const proxyRules: readonly Rule[] = [notListening, nonlocalBind, loop, oneBalancer]

@@ -1,0 +1,100 @@
+import { posix } from 'node:path'
+import type { Reader, Siblings, SourceFile } from '../program.js'
+import { allOf, type Block, beginsTopLevelBlock, entriesOf, readBlocks } from './blocks.js'
+import { type Definitions, definitionsOf, trackedBy } from './checks.js'
+import { type Instance, instanceOf, isPlaceholder } from './instance.js'
+import { type Lines, readLines } from './lines.js'
+
+/** The configuration of keepalived on one machine. */
+export interface Keepalived {
+  /** The name that its conditions (`@lb-1`) select, if the file serves several machines. */
+  machine: string | undefined
+  top: Block[]
+  definitions: Definitions
+  instances: Instance[]
+  /** Lines may be missing, so nothing follows from the absence of a keyword. */
+  partial: boolean
+  /** It may be included by a file that is not given. */
+  fragment: boolean
+}
+
+const keywords = (text: string): Set<string> => new Set(text.split(/\s+/))
+const known: ReadonlyMap<string, ReadonlySet<string>> = new Map([
+  ['vrrp_script', keywords('script interval timeout weight rise fall user init_fail')],
+  [
+    'vrrp_instance',
+    keywords(`use_vmac use_vmac_addr vmac_xmit_base use_ipvlan unicast_peer unicast_fault_no_peer check_unicast_src old_unicast_checksum
+      native_ipv6 state interface vrf dont_track_primary track_interface track_script track_file track_process track_bfd mcast_src_ip
+      unicast_src_ip mcast_dst_ip track_src_ip virtual_router_id unicast_ttl version priority advert_int virtual_ipaddress
+      virtual_ipaddress_excluded no_virtual_ipaddress promote_secondaries linkbeat_use_polling v3_checksum_as_v2 virtual_routes
+      virtual_rules accept no_accept skip_check_adv_addr strict_mode preempt nopreempt preempt_delay debug notify_backup notify_master
+      notify_fault notify_stop notify_deleted notify notify_master_rx_lower_pri smtp_alert notify_priority_changes
+      lvs_sync_daemon_interface garp_master_delay garp_master_refresh garp_master_repeat garp_master_refresh_repeat garp_lower_prio_delay
+      garp_lower_prio_repeat down_timer_adverts timer_expired_backup thread_timer_expired garp_extra_if vmac_garp_intvl
+      lower_prio_no_advert higher_prio_send_advert owner_ignore_adverts kernel_rx_buf_size authentication auth_hmac`),
+  ],
+])
+const plainTopLevel = keywords(
+  'child_wait_time instance linkbeat_use_polling namespace_with_ipsets net_namespace net_namespace_ipvs use_pid_dir',
+)
+
+const unknownLines = (top: readonly Block[]): Block[] =>
+  top.flatMap((block) => {
+    const keyword = block.words[0] ?? ''
+    if (!beginsTopLevelBlock(keyword)) return plainTopLevel.has(keyword) ? [] : [block]
+    return block.children.filter(({ words }) => known.get(keyword)?.has(words[0] ?? '') === false)
+  })
+
+const configOf = (file: SourceFile, siblings: Siblings, { lines, partial, branches }: Lines, machine: string | undefined): Keepalived => {
+  const top = readBlocks(lines)
+  const unknown = unknownLines(top)
+  for (const line of unknown) siblings.skip(line.file, line.line, 'the keyword is not one of keepalived at this place')
+  const definitions = definitionsOf(top, siblings)
+  const order = new Map(top.map((block, i) => [block, i]))
+  const groups = new Map(
+    allOf(top, 'vrrp_sync_group').flatMap((group) =>
+      entriesOf(group.children, 'group').flatMap(({ words }) => words.map((name) => [name, group] as const)),
+    ),
+  )
+  const globals = entriesOf(top, 'global_defs')
+  const tracked = (owner: Block) => trackedBy(owner, definitions, order)
+  return {
+    machine,
+    top,
+    definitions,
+    instances: allOf(top, 'vrrp_instance').map((block) =>
+      instanceOf(block, { globals, group: groups.get(block.words[1] ?? ''), tracked, branches }),
+    ),
+    partial: partial || unknown.some(({ words: [first = ''] }) => isPlaceholder(first) || first.startsWith('..')),
+    fragment: !/keepalived/i.test(posix.basename(file.path)) && globals.length === 0,
+  }
+}
+
+/** More machines than this are not compared. */
+const mostMachines = 8
+
+/** A file with conditions gives one configuration for each machine that it names, unless its host is one of them. */
+export const keepalivedReader: Reader<Keepalived[]> = {
+  name: 'keepalived',
+  recognises: ({ path, text }) =>
+    // Scripts, playbooks and manuals quote whole configurations.
+    !/\.(sh|bash|ya?ml|md|rst|py|rb|go|json|html|tf|adoc)$/.test(path) &&
+    !text.startsWith('#!/') &&
+    (/^\uFEFF?[ \t]*(@\S+[ \t]+)?(vrrp_instance|vrrp_script|virtual_server)[ \t]+\S/m.test(text) ||
+      posix.basename(path) === 'keepalived.conf'),
+  parse: (file, siblings) => {
+    const told = new Set<string>()
+    const once: Siblings = {
+      ...siblings,
+      skip: (where, line, reason) => {
+        if (told.size < told.add(`${where.path}:${line}`).size) siblings.skip(where, line, reason)
+      },
+    }
+    const host = file.host?.split('.')[0]
+    const lines = readLines(file, once, host)
+    if (lines.names.size === 0 || lines.names.has(host ?? '')) return [configOf(file, once, lines, undefined)]
+    const named = [...lines.names].slice(0, mostMachines).map((name) => configOf(file, once, readLines(file, once, name), name))
+    // `@^lb-1` describes the other machine of a pair.
+    return named.length === 1 && file.text.includes('@^') ? [...named, configOf(file, once, lines, 'the other machine')] : named
+  },
+}

@@ -1,0 +1,75 @@
+import { inTurn, type Span } from '../../config/outage/span.js'
+import { failedChecksMs, missedAdvertsMs, releasedMs } from '../../config/outage/virtual-ip.js'
+import { seriousOutageMs, spanText } from '../finding.js'
+import type { Rule } from '../program.js'
+import { apiBalancersOf, at, type Balancer, lineOf, takeoverTimesOf } from './balancers.js'
+import { lastOf } from './blocks.js'
+import type { Definition } from './checks.js'
+import { checksOf } from './tracking-rules.js'
+
+/** Detection and takeover. A stopped proxy fails each check at once, a hanging one at its time limit. */
+export const outageOf = (balancer: Balancer, check: Definition, proxy: 'stopped' | 'hanging', advertMs?: number): Span => {
+  const times = takeoverTimesOf(balancer, advertMs)
+  const fall = check.stopsKeepalived ? 1 : check.fall
+  const because = `${fall} failed checks ${check.intervalMs} ms apart`
+  const detection = failedChecksMs({ ...check, fall }, proxy === 'hanging' ? check.timeoutMs : 0, because)
+  return inTurn(detection, check.weight === 0 || check.stopsKeepalived ? releasedMs(times) : missedAdvertsMs(times))
+}
+
+const fastest = (spans: readonly Span[]): Span | undefined => spans.toSorted((a, b) => a.highMs - b.highMs)[0]
+
+const slowDetection: Rule = {
+  id: 'keepalived/slow-detection',
+  title: 'keepalived notices a failed proxy late',
+  explanation:
+    'The address moves after fall failed checks, which are interval seconds apart. If the check has a weight, the standby then waits ' +
+    'for three more adverts. A check that waits for a hanging proxy longer than its interval makes keepalived skip the next run.',
+  *check(site) {
+    for (const balancer of apiBalancersOf(site)) {
+      const checks = checksOf(balancer)
+      const [check] = checks.toSorted((a, b) => a.intervalMs * a.fall - b.intervalMs * b.fall)
+      if (!check || checks.some(({ exact }) => !exact)) continue
+      const outagesWith = (advertMs?: number) => ({
+        stopped: outageOf(balancer, check, 'stopped', advertMs),
+        hanging: fastest(checks.filter(({ kind }) => kind === 'request').map((one) => outageOf(balancer, one, 'hanging', advertMs))),
+      })
+      // Adverts that are too slow by themselves have their own finding.
+      const own = outagesWith(missedAdvertsMs(takeoverTimesOf(balancer)).highMs >= seriousOutageMs ? 1000 : undefined)
+      if (Math.max(own.stopped.highMs, own.hanging?.highMs ?? 0) < seriousOutageMs) continue
+      const { stopped, hanging } = outagesWith()
+      const once = balancer.instance.checks.length === 0 ? 'Once keepalived uses the check: if' : 'If'
+      const { children } = check.block
+      yield {
+        ...at((check.fall * 1000 > check.intervalMs ? lastOf(children, 'fall') : lastOf(children, 'interval')) ?? check.block),
+        message: `The check ${check.name} runs every ${check.intervalMs / 1000} s and must fail ${check.fall === 1 ? 'once' : `${check.fall} times`}.`,
+        consequence: `${once} the proxy on ${balancer.name} stops while it holds the virtual IP, the API is down for ${spanText(stopped)}${hanging ? `; if it hangs, for ${spanText(hanging)}` : ''}.`,
+        outages: [{ fault: 'proxy-stop', span: stopped }, ...(hanging ? [{ fault: 'proxy-freeze', span: hanging }] : [])],
+        correction: ['interval 2', 'timeout 1', 'fall 2', 'weight 0'],
+      }
+    }
+  },
+}
+
+const slowAdvert: Rule = {
+  id: 'keepalived/slow-advert',
+  title: 'VRRP adverts are far apart',
+  explanation: 'A standby takes over when it has missed three adverts. The default is one advert a second; VRRP version 3 allows less.',
+  *check(site) {
+    for (const balancer of apiBalancersOf(site)) {
+      if (balancer.instance.advertMs <= 1000) continue
+      const span = missedAdvertsMs(takeoverTimesOf(balancer))
+      yield {
+        ...lineOf(balancer, 'advert_int'),
+        message: `Adverts are ${balancer.instance.advertMs / 1000} s apart, and a standby waits for three of them.`,
+        consequence: `If ${balancer.name} fails while it holds the virtual IP, the API is down for ${spanText(span)}.`,
+        outages: ['holder-power', 'holder-freeze', 'holder-isolated'].map((fault) => ({ fault, span })),
+        correction: [
+          '# On all balancers at the same time: with VRRP version 2, they reject adverts with another interval.',
+          'advert_int 1',
+        ],
+      }
+    }
+  },
+}
+
+export const timingRules: readonly Rule[] = [slowDetection, slowAdvert]

@@ -1,0 +1,175 @@
+import type { Mistake } from '../finding.js'
+import type { Rule } from '../program.js'
+import { apiBalancersOf, at, type Balancer, lineOf } from './balancers.js'
+import { allOf, lastOf } from './blocks.js'
+import type { Definition, Tracked } from './checks.js'
+
+const proxyPort = ({ proxies }: Balancer): number =>
+  proxies.flatMap(({ listeners }) => listeners.flatMap(({ port }) => port ?? []))[0] ?? 6443
+
+/** A check that notices a stopped and a hanging proxy in a few seconds. Any response counts, so it needs no credentials. */
+const requestCheck = (balancer: Balancer, name: string): string[] => {
+  const proxy = balancer.proxies[0]
+  const monitor = proxy?.monitor
+  const local = (address = '*'): string => (address === '*' ? '127.0.0.1' : address)
+  const listener = proxy?.listeners[0]?.address
+  const url = monitor
+    ? `http://${local(monitor.address)}:${monitor.port}${monitor.path}`
+    : `https://${local(balancer.instance.addresses.includes(listener ?? '') ? '*' : listener)}:${proxyPort(balancer)}/livez`
+  return [
+    ...(monitor ? [] : ['# The proxy must listen on this address and port, also on a standby.']),
+    `vrrp_script ${name} {`,
+    `  script "/usr/bin/curl -sk -o /dev/null --max-time 1.5 ${url}"`,
+    '  interval 2',
+    '  fall 2',
+    '  rise 2',
+    '}',
+  ]
+}
+
+export const staysAfterStop = (balancer: Balancer): Pick<Mistake, 'consequence' | 'outages'> => ({
+  consequence: `If the proxy on ${balancer.name} stops while it holds the virtual IP, the address stays there, and the API is down until somebody logs in.`,
+  outages: ['proxy-stop', 'proxy-freeze'].map((fault) => ({ fault, span: 'until repaired' })),
+})
+
+/** With IPVS, keepalived itself is the proxy. */
+const forwardsItself = ({ config }: Balancer): boolean => allOf(config.top, 'virtual_server').length > 0
+const isBlind = ({ instance, config }: Balancer): boolean => instance.checks.length === 0 && !instance.tracksMore && !config.partial
+
+const noTracking: Rule = {
+  id: 'keepalived/no-tracking',
+  title: 'The virtual IP does not depend on any service',
+  explanation:
+    'Without track_script or track_process, the address moves only if the machine or keepalived fails. If just the proxy fails, ' +
+    'the address stays where nothing answers. A vrrp_script has no effect until an instance tracks it.',
+  *check(site) {
+    for (const balancer of apiBalancersOf(site)) {
+      const { instance, config } = balancer
+      const usesIpvs = forwardsItself(balancer) && balancer.proxies.length === 0
+      if (!isBlind(balancer) || instance.tracked.length > 0 || instance.addressLines.length === 0 || usesIpvs) continue
+      const unused = [...config.definitions.values()].find(({ block }) => block.words[0] === 'vrrp_script')
+      yield {
+        ...at(instance.block),
+        message: `The instance ${instance.name} tracks no check${unused ? `, although the script ${unused.name} is defined` : ''}.`,
+        ...staysAfterStop(balancer),
+        correction: [
+          ...(unused ? [] : ['# Before the instance:', ...requestCheck(balancer, 'proxy')]),
+          '# In the instance:',
+          'track_script {',
+          `  ${unused?.name ?? 'proxy'}`,
+          '}',
+        ],
+      }
+    }
+  },
+}
+
+/** What an ignored check costs, if the instance has no other. */
+const withoutCheck = (balancer: Balancer): Pick<Mistake, 'consequence' | 'outages'> =>
+  isBlind(balancer)
+    ? staysAfterStop(balancer)
+    : { consequence: 'A failure that only this check would notice does not move the virtual IP.' }
+
+const ownerPriority: Rule = {
+  id: 'keepalived/owner-priority',
+  title: 'Priority 255 disables checks with a weight',
+  explanation:
+    'VRRP reserves priority 255 for the machine that owns the address, and that priority never changes. So keepalived drops every ' +
+    'check with a weight there, and does not even run it.',
+  *check(site) {
+    for (const balancer of apiBalancersOf(site)) {
+      const dropped = balancer.instance.tracked.find(({ ignored }) => ignored === 'owner')?.check
+      if (!dropped) continue
+      yield {
+        ...lineOf(balancer, 'priority'),
+        message: `With priority 255, keepalived ignores the check ${dropped.name}, because it has a weight.`,
+        ...withoutCheck(balancer),
+        correction: [
+          'priority 254',
+          `# In ${dropped.name}, so that a failure releases the address whatever the other priorities are:`,
+          'weight 0',
+        ],
+      }
+    }
+  },
+}
+
+const whyIgnored = ({ config }: Balancer, { entry, ignored }: Tracked): Pick<Mistake, 'message' | 'correction'> | undefined => {
+  const name = entry.words[0] ?? ''
+  if (ignored === 'defined-later')
+    return {
+      message: `The check ${name} is defined after the instance, so keepalived ignores it.`,
+      correction: [`# Move the block of ${name} before the instance.`],
+    }
+  if (ignored === 'sync-group')
+    return { message: `In a sync group, keepalived ignores the check ${name}, because it has a weight.`, correction: [`${name} weight 0`] }
+  const defined = [...config.definitions.values()].map((one) => one.name)
+  if (
+    ignored !== 'not-defined' ||
+    config.partial ||
+    (config.fragment && defined.length === 0) ||
+    [name, ...defined].some((one) => /[$<]/.test(one))
+  )
+    return undefined
+  return {
+    message: `No check has the name ${name}, so keepalived ignores this line.`,
+    correction: defined.length > 0 ? defined.slice(0, 1) : [`# Define vrrp_script ${name} before the instance.`],
+  }
+}
+
+const ignoredCheck: Rule = {
+  id: 'keepalived/ignored-check',
+  title: 'keepalived ignores a tracked check',
+  explanation:
+    'keepalived logs one line and starts without a check if its name is not defined before the instance, if it has a weight in a sync ' +
+    'group, or if its program is missing or not executable.',
+  *check(site) {
+    for (const balancer of apiBalancersOf(site))
+      for (const tracked of balancer.instance.tracked) {
+        const why = whyIgnored(balancer, tracked)
+        if (why) yield { ...at(tracked.entry), ...why, ...withoutCheck(balancer) }
+        const program = tracked.check?.program ?? ''
+        const found = balancer.live?.scripts[program]
+        if (tracked.ignored || !tracked.check || found === undefined || (found !== null && (found.mode & 0o111) !== 0)) continue
+        // A file that an interpreter reads need not be executable.
+        if (!tracked.check.text.startsWith(program) || !program.startsWith('/')) continue
+        yield {
+          ...at(lastOf(tracked.check.block.children, 'script') ?? tracked.entry),
+          message: `${program} ${found ? 'is not executable' : 'does not exist'}, so keepalived disables the check.`,
+          ...(balancer.instance.checks.length === 1 ? staysAfterStop(balancer) : withoutCheck(balancer)),
+          correction: [found ? `chmod 755 ${program}` : `# Install ${program}, and restart keepalived.`],
+        }
+      }
+  },
+}
+
+/** The checks of an instance, also those that count once another finding is corrected. */
+export const checksOf = ({ instance }: Balancer): Definition[] => instance.tracked.flatMap(({ check }) => check ?? [])
+
+const processCheck: Rule = {
+  id: 'keepalived/process-check',
+  title: 'The check does not notice a proxy that hangs',
+  explanation:
+    'killall -0, pidof, pgrep, systemctl is-active and track_process show that a process exists. A connection to its port shows little ' +
+    'more, because the kernel accepts it. Only a request shows that the proxy works.',
+  *check(site) {
+    for (const balancer of apiBalancersOf(site)) {
+      const checks = checksOf(balancer)
+      const [first] = checks
+      if (!first || checks.some(({ kind }) => kind !== 'process') || balancer.instance.tracksMore || balancer.config.partial) continue
+      const isScript = first.block.words[0] === 'vrrp_script'
+      yield {
+        ...at(lastOf(first.block.children, 'script') ?? first.block),
+        message: `The check ${first.name} sends no request, so it succeeds while the proxy hangs.`,
+        consequence: `If the proxy on ${balancer.name} hangs while it holds the virtual IP, the API is down until somebody logs in.`,
+        outages: [{ fault: 'proxy-freeze', span: 'until repaired' }],
+        correction: [
+          ...requestCheck(balancer, first.name),
+          ...(isScript ? [] : ['# In the instance:', 'track_script {', `  ${first.name}`, '}']),
+        ],
+      }
+    }
+  },
+}
+
+export const trackingRules: readonly Rule[] = [noTracking, ownerPriority, ignoredCheck, processCheck]

@@ -1,0 +1,91 @@
+import { examine } from '../../src/doctor/examine.js'
+import type { Finding } from '../../src/doctor/finding.js'
+
+/** The parts of a keepalived.conf. Of a repeated keyword the last one counts, so a line is changed by adding it. */
+export interface Parts {
+  globals?: readonly string[]
+  /** Undefined: there is no script. */
+  script?: readonly string[] | undefined
+  instance?: readonly string[]
+  tracks?: boolean
+}
+
+export const requestScript = 'script "/usr/bin/curl -sk -o /dev/null --max-time 1 https://127.0.0.1:6443/livez"'
+export const processScript = 'script "/usr/bin/pgrep -x haproxy"'
+export const sound: Parts = { script: [requestScript, 'interval 2', 'fall 2'] }
+
+const block = (head: string, lines: readonly string[]): string[] => [`${head} {`, ...lines.map((line) => `  ${line}`), '}']
+
+export const keepalivedConf = ({ globals = [], script, instance = [], tracks = script !== undefined }: Parts, priority = 101): string =>
+  [
+    ...block('global_defs', ['enable_script_security', 'script_user root', ...globals]),
+    ...(script ? block('vrrp_script proxy', script) : []),
+    ...block('vrrp_instance api', [
+      'interface host0',
+      'virtual_router_id 51',
+      `priority ${priority}`,
+      ...block('virtual_ipaddress', ['10.99.0.10/24']),
+      ...(tracks ? block('track_script', ['proxy']) : []),
+      ...instance,
+    ]),
+    '',
+  ].join('\n')
+
+/** Applies the lines of a correction, as a reader would. */
+export const corrected = (parts: Parts, correction: readonly string[]): Parts => {
+  const lines = correction.filter((line) => !line.startsWith('#'))
+  const removed = /^# Remove (\w+)/.exec(correction[0] ?? '')?.[1]
+  const script = lines[0]?.startsWith('vrrp_script') ? lines.splice(0, lines.indexOf('}') + 1).slice(1, -1) : parts.script
+  const isOfScript = (line: string): boolean => /^(interval|timeout|fall|weight) /.test(line)
+  return {
+    globals: (parts.globals ?? []).filter((line) => line !== removed),
+    script: script && [...script, ...lines.filter(isOfScript)],
+    instance: [...(parts.instance ?? []), ...lines.filter((line) => !isOfScript(line))],
+    tracks: parts.tracks ?? parts.script !== undefined,
+  }
+}
+
+/** What the rules of keepalived find in these files, by host and path. */
+export const findingsIn = (hosts: Record<string, Record<string, string>>): Finding[] =>
+  examine({
+    hosts: Object.entries(hosts).map(([name, files]) => ({ name, files: Object.entries(files).map(([path, text]) => ({ path, text })) })),
+    unexamined: [],
+  }).findings.filter(({ rule }) => rule.startsWith('keepalived/'))
+
+/** `holder`: lines that only lb-1 has. */
+export interface Case {
+  rule: string
+  parts: Parts
+  holder?: readonly string[]
+  /** '' if the mistake needs no failure. */
+  fault: string
+}
+
+export const pairOf = (parts: Parts, holder: readonly string[] = []): [string, string] => [
+  keepalivedConf({ ...parts, instance: [...holder, ...(parts.instance ?? [])] }),
+  keepalivedConf(parts, 100),
+]
+
+export const findingsOfPair = ([first, second]: readonly [string, string]): Finding[] =>
+  findingsIn({ 'lb-1': { 'lb-1/keepalived.conf': first }, 'lb-2': { 'lb-2/keepalived.conf': second } })
+
+/** One mistake each. bench/doctor-keepalived.ts runs them with the real keepalived. */
+export const cases: readonly Case[] = [
+  { rule: 'slow-detection', parts: { script: [requestScript, 'interval 3', 'fall 10', 'weight -2'] }, fault: 'proxy-stop' },
+  {
+    rule: 'slow-detection',
+    parts: { script: [requestScript.replace(' --max-time 1', ''), 'interval 3', 'fall 4'] },
+    fault: 'proxy-freeze',
+  },
+  { rule: 'owner-priority', parts: { script: [requestScript, 'interval 2', 'weight -2'] }, holder: ['priority 255'], fault: 'proxy-stop' },
+  { rule: 'process-check', parts: { script: [processScript, 'interval 2', 'weight 2'] }, fault: 'proxy-freeze' },
+  { rule: 'no-tracking', parts: {}, fault: 'proxy-stop' },
+  { rule: 'slow-advert', parts: { ...sound, instance: ['advert_int 5'] }, fault: 'holder-power' },
+  { rule: 'weight-too-small', parts: { script: [requestScript, 'interval 2', 'weight -1'] }, fault: 'proxy-stop' },
+  {
+    rule: 'nopreempt-weight',
+    parts: { script: [requestScript, 'interval 2', 'weight -20'], instance: ['nopreempt'] },
+    fault: 'proxy-stop',
+  },
+  { rule: 'drops-traffic', parts: { ...sound, globals: ['vrrp_strict'] }, fault: '' },
+]

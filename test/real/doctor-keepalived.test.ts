@@ -1,0 +1,35 @@
+import { describe, expect, it } from 'vitest'
+import { cases, corrected, findingsIn, findingsOfPair, keepalivedConf, pairOf, requestScript, sound } from '../doctor/keepalived-files.js'
+import { hasProgram, mayUnshare, runInside } from './inside.js'
+import { findPrograms } from './programs.js'
+
+const { root } = await findPrograms()
+const check = (text: string) => runInside(root, { '/keepalived.conf': text }, ['/usr/sbin/keepalived', '-t', '-f', '/keepalived.conf'])
+const good = keepalivedConf(sound)
+
+describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))('doctor and the real keepalived', () => {
+  it.each(cases)('keepalived accepts the correction of $rule without a warning', async ({ parts, holder }) => {
+    const [finding] = findingsOfPair(pairOf(parts, holder))
+    expect(await check(pairOf(corrected(parts, finding.correction), holder)[0])).toEqual({ exit: 0, output: '' })
+  })
+
+  it.each([
+    ['CRLF', good.replaceAll('\n', '\r\n'), undefined, /^$/],
+    ['blocks on one line', good.replace(/\{\n\s+(proxy|10\S+)\n\s+\}/g, '{$1}'), undefined, /^$/],
+    ['comments', good.replace('priority 101', "priority 101! it's {\n# }"), undefined, /^$/],
+    ['definitions', `$N=5\n$ID=virtual_router_id $${'{N}'}1\n${good.replace('virtual_router_id 51', '@^other $ID')}`, undefined, /^$/],
+    ['a semicolon', good.replace('id 51', 'id 51;'), 'broken', /virtual router id must be set/],
+    ['no interface', good.replace('interface host0', ''), 'broken', /Unknown interface/],
+    ['an open block', good.replace('fall 2\n}', ''), 'broken', /Unknown keyword 'vrrp_instance'/],
+    [
+      'a late script',
+      `${keepalivedConf({ tracks: true })}vrrp_script proxy {\n${requestScript}\n}\n`,
+      'ignored-check',
+      /not found, ignoring/,
+    ],
+    ['priority 255', good.replace('101', '255').replace('fall 2', 'weight 2'), 'owner-priority', /ignoring tracked script/],
+  ])('both agree about %s', async (_, text, rule, said) => {
+    expect((await check(text)).output).toMatch(said)
+    expect(findingsIn({ '': { 'keepalived.conf': text } }).map((one) => one.rule)).toEqual(rule ? [`keepalived/${rule}`] : [])
+  })
+})
