@@ -1,5 +1,6 @@
 import type { BackupKeys } from './backup/keys.js'
 import { loadClusterFile } from './config/load.js'
+import type { Diagnosis } from './doctor/examine.js'
 import type { DrillSelection } from './drill/plan-drill.js'
 import type { CheckResult } from './model/check.js'
 import type { Cluster, TimingName as PresentTimingName } from './model/cluster.js'
@@ -8,6 +9,7 @@ import type { Plan } from './model/plan.js'
 import { type Problem, ProblemError } from './model/problem.js'
 import type { ApplyResult } from './operate/commands/apply.js'
 import type { BackupMade } from './operate/commands/backup.js'
+import { type DoctorRequest, doctor as examinePaths } from './operate/commands/doctor.js'
 import type { Drilled, DrillRequest } from './operate/commands/drill.js'
 import type { ImageRow } from './operate/commands/images.js'
 import type { ImageChange } from './operate/commands/load-images.js'
@@ -17,6 +19,8 @@ import type { ApplyOptions, ChangeOptions } from './operate/options.js'
 import { findRecordedHost } from './operate/state/recorded-hosts.js'
 import { startRun } from './run/journal.js'
 
+export type { Diagnosis } from './doctor/examine.js'
+export type { Finding } from './doctor/finding.js'
 export type { CheckResult, Verdict } from './model/check.js'
 export type { BalancerKind, Cluster, MachineSpec, Role } from './model/cluster.js'
 export type { Emit, Event, EventBody } from './model/event.js'
@@ -89,6 +93,13 @@ export const apply = (file: string, options: ChangingOptions = {}): Promise<Appl
 
 /** Evaluates every claim about a running cluster once: verdict True, False or Unknown, with evidence. */
 export const check = (file: string, options: Options = {}): Promise<CheckResult[]> => verbs.check(file, filled(options))
+
+/**
+ * Finds the mistakes in files and folders with the configuration of any cluster. Changes nothing. Findings do not throw; a path that does
+ * not exist throws a ProblemError.
+ */
+export const doctor = (paths: readonly string[], options: Omit<DoctorRequest, 'paths'> = {}): Promise<Diagnosis> =>
+  examinePaths({ ...options, paths })
 
 /** Removes the machines that `up` created, and everything that belongs to them. */
 export const down = (fileOrName: string, options: Options = {}): Promise<{ removed: string[]; ms: number }> =>

@@ -73,7 +73,7 @@ export const exitStatuses = {
   1: 'failed',
   2: 'wrong usage or an invalid cluster file, without any change',
   3: 'the plan has changes (plan --exit-code)',
-  4: 'a check or drill failed',
+  4: 'a check or drill failed, or doctor found an error',
   5: 'a machine or endpoint could not be reached in time',
   130: 'interrupted',
 } as const

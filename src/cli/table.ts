@@ -20,6 +20,7 @@ import { configDefaults } from './commands/config-defaults.js'
 import { configExplain } from './commands/config-explain.js'
 import { configSchema } from './commands/config-schema.js'
 import { configValidate } from './commands/config-validate.js'
+import { doctor } from './commands/doctor.js'
 import { down } from './commands/down.js'
 import { drill } from './commands/drill.js'
 import { elect } from './commands/elect.js'
@@ -86,6 +87,7 @@ export const commands: readonly CommandSpec[] = [
   down,
   status,
   check,
+  doctor,
   machines,
   machineList,
   machineAdd,
@@ -148,7 +150,7 @@ export const sections: readonly HelpSection[] = [
     title: 'Create and change a cluster',
     words: ['up', 'preflight', 'plan', 'apply', 'upgrade', 'machine', 'etcd', 'certs', 'secrets', 'adopt', 'leave', 'down'],
   },
-  { title: 'Inspect a cluster', words: ['status', 'check', 'machines'] },
+  { title: 'Inspect a cluster', words: ['status', 'check', 'doctor', 'machines'] },
   { title: 'Protect a cluster against loss', words: ['backup', 'restore', 'recover', 'set-aside'] },
   { title: 'Test failover', words: ['drill', 'heal', 'judge'] },
   { title: 'Access a cluster', words: ['kubectl', 'kubeconfig', 'image', 'ssh'] },

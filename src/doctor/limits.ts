@@ -12,6 +12,8 @@ export const limits = {
   folderDepth: 32,
 } as const
 
+export const tooLarge = `it is larger than ${limits.fileBytes / 2 ** 20} MiB`
+
 /** Ends the parsing of one file, which is then named as not examined. */
 export class BeyondLimit extends Error {}
 

@@ -1,10 +1,24 @@
+import { nearestWord } from '../base/nearest-word.js'
+import { problemError } from '../model/problem.js'
 import { haproxy } from './haproxy/program.js'
 import { keepalived } from './keepalived/program.js'
 import { nginx } from './nginx/program.js'
 import type { Program, Rule } from './program.js'
+import { namesRule } from './silence.js'
 
 /** The programs whose files doctor reads. */
 export const programs: readonly Program[] = [haproxy, nginx, keepalived]
 
 /** All rules, also those that need no file. */
 export const rules: readonly Rule[] = [...programs.flatMap((program) => program.rules)]
+
+/** The rules that `RULE` or `PROGRAM/*` names. Throws if there is none. */
+export const rulesNamed = (pattern: string): Rule[] => {
+  const found = rules.filter(({ id }) => namesRule(pattern, id))
+  if (found.length > 0) return found
+  const near = nearestWord(
+    pattern,
+    rules.map(({ id }) => id),
+  )
+  throw problemError('unknown-doctor-rule', { rule: pattern, guess: near ? `did you mean ${near}? ` : '' })
+}

@@ -1,7 +1,7 @@
 import { reasonOf } from '../base/reason.js'
 import type { Survey } from '../model/survey.js'
 import { findFiles } from './find-files.js'
-import { BeyondLimit, limits } from './limits.js'
+import { BeyondLimit, limits, tooLarge } from './limits.js'
 import type { Parsed, Reader, Siblings, Site, SourceFile } from './program.js'
 
 export interface Unexamined {
@@ -23,20 +23,26 @@ interface Attempt<Config> {
   file: SourceFile
   config: Config | undefined
   included: Set<SourceFile>
+  used: Set<SourceFile>
   skipped: Unexamined[]
 }
 
 /** The path, with the host unless the path shows it. */
 export const nameOf = ({ host, path }: Pick<SourceFile, 'host' | 'path'>): string =>
-  host === undefined || path.split('/').includes(host) ? path : `${host}:${path}`
+  host === undefined || `/${path}`.includes(`/${host}/`) ? path : `${host}:${path}`
 
 const attempt = <Config>(reader: Reader<Config>, file: SourceFile, files: readonly SourceFile[]): Attempt<Config> => {
   const included = new Set<SourceFile>()
   const skipped: Unexamined[] = []
+  const used = new Set<SourceFile>()
   let includes = 0
   const siblings: Siblings = {
     files,
-    find: (pattern, from) => findFiles(files, pattern, from),
+    find: (pattern, from) => {
+      const found = findFiles(files, pattern, from)
+      for (const one of found) used.add(one)
+      return found
+    },
     skip: (where, line, reason) => void skipped.push({ what: `${nameOf(where)}${line === undefined ? '' : `:${line}`}`, reason }),
     include: (pattern, from, line) => {
       const found = findFiles(files, pattern, from)
@@ -48,10 +54,10 @@ const attempt = <Config>(reader: Reader<Config>, file: SourceFile, files: readon
     },
   }
   try {
-    return { file, config: reader.parse(file, siblings), included, skipped }
+    return { file, config: reader.parse(file, siblings), included, used, skipped }
   } catch (error) {
     const reason = error instanceof BeyondLimit ? error.message : `quorate failed to read it as ${reader.name}: ${reasonOf(error)}`
-    return { file, config: undefined, included: new Set(), skipped: [{ what: nameOf(file), reason }] }
+    return { file, config: undefined, included: new Set(), used, skipped: [{ what: nameOf(file), reason }] }
   }
 }
 
@@ -64,7 +70,7 @@ const outermost = <Config>(attempts: readonly Attempt<Config>[]): Attempt<Config
 }
 
 const beyondLimits = ({ text }: SourceFile): string | undefined => {
-  if (text.length > limits.fileBytes) return `it is larger than ${limits.fileBytes / 2 ** 20} MiB`
+  if (text.length > limits.fileBytes) return tooLarge
   if (text.length > limits.lineCharacters && text.split('\n').some((line) => line.length > limits.lineCharacters))
     return `it has a line of more than ${limits.lineCharacters} characters`
   return undefined
@@ -88,11 +94,11 @@ export const openSite = (survey: Survey): OpenSite => {
   const parseAll = <Config>(reader: Reader<Config>): Parsed<Config>[] =>
     hosts
       .flatMap((files) => outermost(files.filter((file) => reader.recognises(file)).map((file) => attempt(reader, file, files))))
-      .flatMap(({ file, config, included, skipped }) => {
+      .flatMap(({ file, config, included, used, skipped }) => {
         for (const one of skipped) unexamined.push(one)
         if (skipped.length > 0) recognised.add(file)
         if (config === undefined) return []
-        for (const one of [file, ...included]) {
+        for (const one of [file, ...included, ...used]) {
           recognised.add(one)
           examined.set(one, (examined.get(one) ?? new Set()).add(reader.name))
         }

@@ -7,6 +7,7 @@ import { clientCodes } from './codes/client.js'
 import { configCodes } from './codes/config.js'
 import { controlPlaneSettingCodes } from './codes/control-plane-settings.js'
 import { discoveryCodes } from './codes/discovery.js'
+import { doctorCodes } from './codes/doctor.js'
 import { drainCodes } from './codes/drain.js'
 import { drillCodes } from './codes/drill.js'
 import { drillRunCodes } from './codes/drill-run.js'
@@ -52,6 +53,7 @@ const entries: Record<ProblemName, CodeEntry> = {
   ...hostCodes,
   ...discoveryCodes,
   ...drainCodes,
+  ...doctorCodes,
   ...preflightCodes,
   ...recoveryCodes,
   ...backupCodes,

@@ -516,6 +516,10 @@ export const problemCodes = {
   'host-not-surveyed': 'Q8306',
   'kubeconfig-not-usable': 'Q8307',
   'host-key-unknown-behind-jump': 'Q8308',
+  'doctor-path-unreadable': 'Q8001',
+  'doctor-input-too-large': 'Q8002',
+  'doctor-examined-nothing': 'Q8003',
+  'unknown-doctor-rule': 'Q8004',
 } as const
 
 /** The name of a problem, for example `cluster-locked`. */

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
@@ -70,6 +70,8 @@ const valueFor = ({ choices, kind, default: usual }: FlagSpec): string => {
 }
 
 const cwd = mkdtempSync(join(tmpdir(), 'quorate-flags-'))
+// For doctor, whose argument must exist.
+writeFileSync(join(cwd, 'x'), '')
 afterAll(() => rmSync(cwd, { recursive: true }))
 
 /** Different in each run. */

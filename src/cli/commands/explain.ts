@@ -1,5 +1,5 @@
 import { defineCommand } from '../command.js'
-import { sizeOf } from '../context.js'
+import { type Context, sizeOf } from '../context.js'
 import { wrap } from '../help.js'
 
 /** Breaks the paragraphs of a text into lines of this width. Indented lines, such as commands, stay as they are. */
@@ -9,19 +9,44 @@ const fitted = (text: string, width: number): string[] =>
     .split('\n')
     .flatMap((line) => (line.startsWith(' ') ? line : wrap(line, width)))
 
+const explainRules = async (asked: string, context: Context): Promise<number> => {
+  const [{ rules, rulesNamed }, { table }] = await Promise.all([import('../../doctor/programs.js'), import('../output/table.js')])
+  const found = asked === 'rules' ? rules : rulesNamed(asked)
+  const rule = found.find(({ id }) => id === asked)
+  if (!rule) {
+    context.out.write(
+      table(
+        ['RULE', 'TITLE'],
+        found.map(({ id, title }) => [id, title]),
+      ),
+    )
+    return 0
+  }
+  const paint = context.outPalette
+  const text = fitted(rule.explanation.trim(), Math.min(sizeOf(context.out).columns, 100))
+  const silence = `${paint.dim('To silence it:')} --ignore ${rule.id}, or in the file: # quorate-doctor: ignore ${rule.id}`
+  context.out.write([`${paint.bold(rule.id)}  ${paint.bold(rule.title)}`, '', ...text, '', silence, ''].join('\n'))
+  return 0
+}
+
 export const explain = defineCommand({
   path: 'explain',
-  summary: 'Explain a problem code: cause, investigation and fix',
-  arguments: [{ name: 'code', about: 'Problem code, for example Q4901, or its name; by default all codes', completes: 'code' }],
+  summary: 'Explain a problem code or a rule of doctor: cause, investigation and fix',
+  arguments: [
+    { name: 'code', about: 'Problem code, for example Q4901, its name, or a rule of doctor; by default all codes', completes: 'code' },
+  ],
   examples: [
     { run: 'quorate explain Q4901', why: 'explain one problem' },
+    { run: 'quorate explain etcd/quorum', why: 'explain a rule of doctor' },
+    { run: 'quorate explain rules', why: 'list the rules of doctor' },
     { run: 'quorate explain', why: 'list all problems' },
   ],
   changes: 'Nothing.',
   exits: [0],
   run: async (given, context) => {
-    const { codes, forAnyCluster } = await import('../../model/codes.js')
     const [asked] = given.args
+    if (asked === 'rules' || asked?.includes('/')) return explainRules(asked.toLowerCase(), context)
+    const { codes, forAnyCluster } = await import('../../model/codes.js')
     if (!asked) {
       const { table } = await import('../output/table.js')
       const rows = Object.entries(codes).sort(([a], [b]) => a.localeCompare(b))

@@ -10,6 +10,7 @@ const parts: Record<string, string> = {
   Q5: 'Q5: health checks',
   Q6: 'Q6: drills',
   Q7: 'Q7: clients and keys',
+  Q8: 'Q8: clusters that quorate did not build',
 }
 
 const escaped = (text: string): string => forAnyCluster(text).replace(/\{(\w+)\}/g, '*$1*')

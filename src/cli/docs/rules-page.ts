@@ -1,0 +1,32 @@
+import { limits } from '../../doctor/limits.js'
+import type { Rule } from '../../doctor/program.js'
+import { generatedNote, markdownTable } from './markdown.js'
+
+const limitRows = [
+  ['Size of a file', `${limits.fileBytes / 2 ** 20} MiB`, 'the file is not examined'],
+  ['Length of a line', `${limits.lineCharacters} characters`, 'the file is not examined'],
+  ['Nested blocks or includes', `${limits.nesting}`, 'the file is not examined'],
+  ['Included files of one configuration', `${limits.includes}`, 'the file is not examined'],
+  ['Nested folders', `${limits.folderDepth}`, 'the folder is not examined'],
+  ['Files and folders', `${limits.entries}`, 'nothing is examined (Q8002)'],
+  ['Size of all files', `${limits.totalBytes / 2 ** 20} MiB`, 'nothing is examined (Q8002)'],
+]
+
+/** docs/reference/doctor-rules.md: the rules by program, and the limits. */
+export const rulesPage = (rules: readonly Rule[]): string => {
+  const programOf = ({ id }: Rule): string => id.split('/')[0] ?? id
+  const sections = [...new Set(rules.map(programOf))].flatMap((program) => [
+    `## ${program}`,
+    ...rules
+      .filter((rule) => programOf(rule) === program)
+      .flatMap(({ id, title, explanation }) => [`### ${id}`, `${title}.`, ['```text', explanation.trim(), '```'].join('\n')]),
+  ])
+  return `${[
+    '# Rules of doctor',
+    generatedNote,
+    '`quorate explain RULE` prints the same text in a terminal. [Examine a configuration](../how-to/examine-a-configuration.md) shows how to use doctor.',
+    ...sections,
+    '## Limits',
+    markdownTable(['What', 'At most', 'Beyond that'], limitRows),
+  ].join('\n\n')}\n`
+}

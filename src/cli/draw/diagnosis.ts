@@ -1,0 +1,82 @@
+import type { Diagnosis } from '../../doctor/examine.js'
+import type { Finding } from '../../doctor/finding.js'
+import { nameOf } from '../../doctor/site.js'
+import { wrap } from '../help.js'
+import { cutTo, type Palette } from '../style.js'
+
+const counted = (count: number, word: string): string => `${count} ${word}${count === 1 ? '' : 's'}`
+
+const placeText = ({ host, at }: Finding): string => (at ? `${nameOf({ host, path: at.file })}:${at.line}` : (host ?? ''))
+
+/** Findings that differ only in their place, as on hosts with the same file, are shown once. */
+const grouped = (findings: readonly Finding[]): Finding[][] => {
+  const groups = new Map<string, Finding[]>()
+  for (const one of findings) {
+    const key = JSON.stringify([one.rule, one.severity, one.source, one.message, one.consequence, one.correction])
+    const group = groups.get(key) ?? []
+    groups.set(key, group)
+    group.push(one)
+  }
+  return [...groups.values()]
+}
+
+const findingLines = (group: readonly Finding[], paint: Palette, columns: number): string[] => {
+  const [first] = group
+  if (!first) return []
+  const { severity, rule, at, source, message, consequence, correction } = first
+  const labelled = (label: string, lines: readonly string[]): string[] =>
+    lines.map((line, i) => `  ${paint.dim((i === 0 ? label : '').padEnd(9))}${line}`)
+  const fitted = (text: string): string[] => wrap(text, Math.max(30, columns - 11))
+  const indent = correction.reduce((least, line) => Math.min(least, Math.max(0, line.search(/\S/))), 80)
+  const corrected = correction.flatMap((line) =>
+    /^\s*# /.test(line)
+      ? wrap(line.trim().slice(2), Math.max(30, columns - 13)).map((part) => `# ${part}`)
+      : paint.green(line.slice(indent)),
+  )
+  return [
+    `${paint.bold(severity === 'error' ? paint.red(severity) : paint.yellow(severity))} ${paint.bold(rule)}`,
+    ...labelled('where', group.map(placeText).filter(Boolean).map(paint.cyan)),
+    ...labelled('', source ? [`${paint.dim(`${at?.line} |`)} ${cutTo(source, 240)}`] : []),
+    ...labelled('mistake', fitted(message)),
+    ...labelled('effect', fitted(consequence).map(paint.bold)),
+    ...labelled('fix', corrected),
+    '',
+  ]
+}
+
+const mostUnexamined = 20
+
+const unexaminedLines = ({ unexamined }: Diagnosis, paint: Palette, all: boolean): string[] => {
+  if (unexamined.length === 0) return []
+  const shown = all ? unexamined : unexamined.slice(0, mostUnexamined)
+  const more = unexamined.length - shown.length
+  return [
+    paint.bold('Not examined'),
+    ...shown.map(({ what, reason }) => `  ${what}: ${paint.dim(reason)}`),
+    ...(more > 0 ? [`  and ${more} more, which --verbose lists`] : []),
+    '',
+  ]
+}
+
+const summaryLines = ({ findings, silenced, examined }: Diagnosis, paint: Palette, columns: number): string[] => {
+  if (examined.length + findings.length + silenced.length === 0) return []
+  const errors = findings.filter(({ severity }) => severity === 'error').length
+  const hosts = new Set(examined.flatMap(({ host }) => host ?? [])).size
+  const programs = [...new Set(examined.flatMap((one) => one.programs))].join(', ')
+  const verdict = findings.length === 0 ? 'No findings' : `${counted(errors, 'error')}, ${counted(findings.length - errors, 'warning')}`
+  const where = examined.length > 0 ? ` in ${counted(examined.length, 'file')}${hosts > 1 ? ` of ${hosts} hosts` : ''} (${programs})` : ''
+  return [
+    ...wrap(`${verdict}${where}${silenced.length > 0 ? `; ${silenced.length} silenced` : ''}.`, columns).map(paint.bold),
+    ...(findings[0] ? [`${paint.dim('more:')} quorate explain ${findings[0].rule}`] : []),
+  ]
+}
+
+/** The result of `quorate doctor`. `all` lists everything that was not examined. */
+export const diagnosisText = (diagnosis: Diagnosis, paint: Palette, columns: number, all: boolean): string =>
+  [
+    ...grouped(diagnosis.findings).flatMap((group) => findingLines(group, paint, columns)),
+    ...unexaminedLines(diagnosis, paint, all),
+    ...summaryLines(diagnosis, paint, columns),
+  ]
+    .map((line) => `${line}\n`)
+    .join('')

@@ -1,0 +1,60 @@
+import { hiddenValue } from '../model/survey.js'
+
+const value = String.raw`("[^"\n]+"|'[^'\n]+'|[^\s"']\S*)`
+const gap = String.raw`(?:[ \t]|\\\r?\n)+`
+const secretName =
+  '(?:pass(?:word|wd|phrase)?|pwd|secret|(?<!cluster[-_])token|certificate[-_]?key|key-data|(?:api|access|secret|private)[-_]?key)'
+
+/** In each, the first group is what announces a secret, and the second one the secret. */
+const patterns = [
+  String.raw`(\bauth_pass${gap})("[^"\n]+"|[^\s}]+)`,
+  String.raw`(\bstats${gap}auth${gap}[^\s:]{0,200}:)((?:\\ |\S)+)`,
+  String.raw`(\buser${gap}\S{1,200}${gap}(?:groups${gap}\S{1,200}${gap})?(?:insecure-)?password${gap})${value}`,
+  String.raw`((?<!proxy_|grpc_|fastcgi_|uwsgi_|by)${secretName}["']?[ \t]{0,20}[:=][ \t]{0,20})${value}`,
+  `(--[a-z-]{0,40}${secretName}${gap})(?!-)${value}`,
+  String.raw`(://[^\s:/@]{0,200}:)([^\s/]{1,200})(?=@)`,
+  String.raw`(\b(?:Bearer|Basic)\\?[ \t]{1,20})([\w+/=.~-]{8,})`,
+  String.raw`(\bX-[\w-]{0,40}(?:key|token|secret|auth):?\\?[ \t]{1,20})${value}`,
+  String.raw`(\s(?:-u|--user)[ \t=]{0,20}["']?[^\s:]{1,200}:)([^\s"']+)`,
+  String.raw`(\b(?:mysql\w{0,5}|sshpass)\b[^\n]{0,200}?\s-p ?|\bredis-cli\b[^\n]{0,200}?\s-a )([^\s"']+)`,
+  // A bootstrap token, a JSON web token, and a line of a key.
+  String.raw`(^|[\s"'=])([a-z0-9]{6}\.[a-z0-9]{16}(?![\w.:-])|eyJ[\w-]{10,}\.[\w.-]+|(?!/)[a-z0-9+/]{60,}={0,2})`,
+].map((source) => new RegExp(source, 'gi'))
+
+const unquoted = (text: string): string => text.replace(/^["']|["',;]{1,2}$/g, '')
+
+/** Such a password also occurs in other text, where hiding it would reveal it. */
+const isOrdinaryWord = (text: string): boolean => /^([A-Za-z][a-z]*|[A-Z]+|.{0,4}|[a-z]+(-[a-z]+)+)$/.test(text)
+
+export interface Redaction {
+  /** For a line of configuration: hides every value in the place of a secret. */
+  line(text: string): string
+  /** For a sentence: hides only what is a secret in one of the files. */
+  sentence(text: string): string
+}
+
+/** Hides the passwords, tokens and keys of these files in whatever quotes them. */
+export const redactionFor = (texts: readonly string[]): Redaction => {
+  const secrets = new Set<string>()
+  for (const text of texts)
+    for (const pattern of patterns) for (const match of text.matchAll(pattern)) secrets.add(unquoted(match[2] ?? ''))
+  secrets.delete('')
+  const hideWord = (word: string, isQuoted: boolean): string =>
+    secrets.has(word) && (isQuoted || !isOrdinaryWord(word)) ? hiddenValue : word
+  const hideKnown = (text: string): string =>
+    text
+      .replace(/"([^"]{1,200})"/g, (_, word: string) => `"${hideWord(word, true)}"`)
+      .replace(/\S+/g, (word) => hideWord(word, false))
+      .replace(/[^\s"'=:,;()]+/g, (word) => (word.endsWith('.') ? `${hideWord(word.slice(0, -1), false)}.` : hideWord(word, false)))
+  const hide = (text: string, isSecret: (found: string) => boolean): string =>
+    hideKnown(
+      patterns.reduce(
+        (rest, pattern) => rest.replace(pattern, (all, before: string, found: string) => (isSecret(found) ? before + hiddenValue : all)),
+        text,
+      ),
+    )
+  return {
+    line: (text) => hide(text, () => true),
+    sentence: (text) => hide(text, (found) => secrets.has(unquoted(found)) || secrets.has(unquoted(found.replace(/\.$/, '')))),
+  }
+}

@@ -1,0 +1,35 @@
+import type { CodeEntries } from '../problem.js'
+
+/** Q80: the input of doctor. Its findings have rules instead of codes. */
+export const doctorCodes = {
+  'doctor-path-unreadable': {
+    title: 'A path cannot be read',
+    message: 'cannot read "{path}": {reason}',
+    remedy: 'correct the path, or copy the files to a folder that you may read',
+    explain: `doctor takes files and folders on this computer. It examines nothing if one of them is missing, because a result without
+that path would look better than it is.`,
+    exit: 2,
+  },
+  'doctor-input-too-large': {
+    title: 'Too much to examine',
+    message: 'the given paths hold more than {limit}',
+    remedy: 'name only the folders with configuration, such as /etc/haproxy /etc/keepalived /etc/kubernetes',
+    explain: `doctor counts files and their sizes before it reads one, and refuses a folder that is too large to be configuration.`,
+    exit: 2,
+  },
+  'doctor-examined-nothing': {
+    title: 'Nothing was examined',
+    message: 'doctor found no configuration that it can examine',
+    remedy: 'name files of haproxy, nginx, keepalived, etcd, systemd or kubeadm, static pod manifests or kubeconfigs',
+    explain: `The output names each file with the reason. doctor recognises files by their content and name. For a template, examine the
+file that is made from it.`,
+    exit: 2,
+  },
+  'unknown-doctor-rule': {
+    title: 'Unknown rule',
+    message: 'doctor has no rule {rule}',
+    remedy: '{guess}quorate explain rules lists all',
+    explain: `Each finding of doctor names its rule, such as etcd/quorum. etcd/* stands for all rules of that program.`,
+    exit: 2,
+  },
+} satisfies CodeEntries
