@@ -48,8 +48,11 @@ fi
 
 images() { ctr --address "$socket" --namespace k8s.io images "$@"; }
 
+# containerd 1.6, which an adopted node may have, knows no other way to import.
+[ -z "$archives" ] || here=$(images import --help | grep -om 1 -e --local || true)
 for archive in $archives; do
-  images import --local "$archive" > /dev/null
+  # shellcheck disable=SC2086 # a flag, or none
+  images import $here "$archive" > /dev/null
   rm -f "$archive"
 done
 echo "$tags" | while read -r present new; do

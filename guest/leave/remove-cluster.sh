@@ -16,6 +16,13 @@ esac
 [ ! -e $before/removed ] || exit 0
 # Files that were there before quorate, from guest/install/remember-host.sh.
 mkdir -p $before && touch $before/files || exit 1
+# On an adopted host, the keys and static pods from before quorate are those of this cluster. Its former keepalived must not start again: it
+# would not hear the other load balancers, and take the virtual IP.
+if [ -e /var/lib/quorate/stamps/adopted ]; then
+  own='pki/.*|(admin|super-admin|kubelet|controller-manager|scheduler)\.conf|manifests/(etcd|kube-(apiserver|controller-manager|scheduler))\.yaml'
+  sed -Ei "\\#^/etc/kubernetes/($own)\$#d" $before/files || exit 1
+  for record in $before/enabled $before/active; do [ ! -e "$record" ] || sed -Ei '/^(haproxy|nginx|keepalived)\.service$/d' "$record" || exit 1; done
+fi
 
 # mounts_below FOLDER: prints the mount points below a folder. The kernel lists them without links, and with octal codes for spaces.
 mounts_below() {

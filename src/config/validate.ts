@@ -21,6 +21,7 @@ import { etcdFlags } from './rules/etcd-settings.js'
 import { etcdEndpoints, etcdPrefix } from './rules/external-etcd.js'
 import { backupCredentials, backupPossible, etcdFiles, networkManifest, settingFiles, sshFiles } from './rules/files.js'
 import { endpointIsFree, hostedMembers, hostedNetwork, hostedService, hostIsAvailable, nodePorts } from './rules/hosted.js'
+import { keptParts } from './rules/keep.js'
 import { labGateway } from './rules/lab.js'
 import { labelsAndTaints, placeForMetallb } from './rules/labels.js'
 import { etcdNotMixed, oddMembers, oneEtcd, redundancy, rolesOnce, someControlPlane, someEtcd, stackedComplete } from './rules/members.js'
@@ -59,6 +60,7 @@ const rules: readonly Rule[] = [
   ...[nodePorts, hostedMembers, hostedService, endpointIsFree, hostedNetwork, hostIsAvailable],
   ...[etcdEndpoints, etcdPrefix, etcdFiles, backupPossible, backupCredentials, networkManifest, sshFiles, settingFiles],
   hardenedProfile,
+  keptParts,
   ...[addonManifests, addonCharts, policiesNeedRouted],
   knownVersion,
 ]

@@ -34,6 +34,7 @@ import { runCodes } from './codes/run.js'
 import { snapshotCodes } from './codes/snapshot.js'
 import { stepCodes } from './codes/steps.js'
 import { takeBackCodes } from './codes/take-back.js'
+import { takeoverCodes } from './codes/takeover.js'
 import { unpinnedCodes } from './codes/unpinned.js'
 import { upgradeCodes } from './codes/upgrade.js'
 import type { CodeEntry, Problem } from './problem.js'
@@ -75,6 +76,7 @@ const entries: Record<ProblemName, CodeEntry> = {
   ...evictionCodes,
   ...fenceCodes,
   ...takeBackCodes,
+  ...takeoverCodes,
   ...controlPlaneSettingCodes,
   ...editCodes,
   ...addonCodes,

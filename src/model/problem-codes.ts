@@ -520,6 +520,12 @@ export const problemCodes = {
   'doctor-input-too-large': 'Q8002',
   'doctor-examined-nothing': 'Q8003',
   'unknown-doctor-rule': 'Q8004',
+  'takeover-unfinished': 'Q8601',
+  'changed-since-adoption': 'Q8602',
+  'nothing-to-keep': 'Q8603',
+  'kept-programs-outdated': 'Q8604',
+  'etcd-would-be-older': 'Q8605',
+  'adopted-cluster-stays': 'Q8606',
 } as const
 
 /** The name of a problem, for example `cluster-locked`. */

@@ -107,8 +107,12 @@ export const filesFor = async (
         ...unit,
       },
       { ...secretFile(kubeletClientIssued, client.cert + client.key), ...unit },
-      { ...publicFile(`${kubeletDir}/kubelet.crt`, server.cert), ...unit },
-      { ...secretFile(`${kubeletDir}/kubelet.key`, server.key), ...unit },
+      ...(machine.keep
+        ? []
+        : [
+            { ...publicFile(`${kubeletDir}/kubelet.crt`, server.cert), ...unit },
+            { ...secretFile(`${kubeletDir}/kubelet.key`, server.key), ...unit },
+          ]),
     ]
   }
 

@@ -60,6 +60,10 @@ export const phaseIds = [
   'restore/serve',
   'restore/stop',
   'restore/upload',
+  'takeover/backup',
+  'takeover/balancers',
+  'takeover/files',
+  'takeover/proxy-rules',
   'worker/start',
 ] as const
 

@@ -184,12 +184,16 @@ export const corednsObjects = (cluster: Cluster): KubernetesObject[] => [
     roleRef: { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'system:coredns' },
     subjects: [{ kind: 'ServiceAccount', name: 'coredns', namespace }],
   },
-  {
-    apiVersion: 'v1',
-    kind: 'ConfigMap',
-    metadata: { name: 'coredns', namespace },
-    data: { Corefile: corefile(cluster) },
-  },
+  ...(cluster.keep?.corefile
+    ? []
+    : [
+        {
+          apiVersion: 'v1',
+          kind: 'ConfigMap',
+          metadata: { name: 'coredns', namespace },
+          data: { Corefile: corefile(cluster) },
+        },
+      ]),
   deployment(cluster),
   {
     apiVersion: 'policy/v1',

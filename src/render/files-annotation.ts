@@ -11,6 +11,6 @@ export const filesAnnotation = (files: unknown): Record<string, string> => ({ 'q
 export const authorityAnnotation = (certificates: unknown): Record<string, string> => ({ 'quorate.dev/authority': digestOf(certificates) })
 
 /** Annotation with the version of a program. Updates compare it, because earlier versions of quorate gave these images the tags of other versions. */
-export const versionAnnotation = (program: 'etcd' | 'coredns'): Record<string, string> => ({
-  'quorate.dev/version': versionOfProgram(program) ?? '',
+export const versionAnnotation = (program: 'etcd' | 'coredns', version = versionOfProgram(program)): Record<string, string> => ({
+  'quorate.dev/version': version ?? '',
 })

@@ -47,7 +47,7 @@ const daemonSet = (cluster: Cluster): KubernetesObject => ({
         containers: [
           {
             name: 'kube-proxy',
-            image: `registry.k8s.io/kube-proxy:${cluster.kubernetesVersion}`,
+            image: cluster.keep?.kubeProxy?.image ?? `registry.k8s.io/kube-proxy:${cluster.kubernetesVersion}`,
             imagePullPolicy: 'IfNotPresent',
             command: ['/usr/local/bin/kube-proxy', '--config=/var/lib/kube-proxy/config.conf', '--hostname-override=$(NODE_NAME)'],
             securityContext: { privileged: true },

@@ -18,4 +18,6 @@ export const kubeProxyConfiguration = (cluster: Cluster): object => ({
 
 /** With the user's settings. They are not in kubeadm's file, which does not store them, and whose change would reach every control plane. */
 export const wantedKubeProxyConfiguration = (cluster: Cluster): object =>
-  mergeDeeply(kubeProxyConfiguration(cluster), withoutOwned(cluster.kubeProxy?.config, ownedByKubeProxy, 'field'))
+  mergeDeeply(kubeProxyConfiguration(cluster), withoutOwned(cluster.kubeProxy?.config, ownedByKubeProxy, 'field'), {
+    mode: cluster.keep?.kubeProxy?.mode ?? 'nftables',
+  })

@@ -14,6 +14,7 @@ import {
   topologyOf,
   workers,
 } from '../model/cluster.js'
+import { verifiesKubelets } from '../model/kept.js'
 import { hasCoredns, hasKubeProxy } from '../model/node.js'
 import type { Timing } from '../model/timing.js'
 import { drainSeconds, watchDrain } from './api-server-end.js'
@@ -23,6 +24,7 @@ import { apiServerPort } from './endpoint.js'
 import { environmentList, goEnvironment } from './environment.js'
 import { etcdClientUrl, etcdDataDir, etcdSettings, etcdUserFlags } from './etcd.js'
 import { filesAnnotation, versionAnnotation } from './files-annotation.js'
+import { etcdImageOf } from './kept.js'
 import { kubeProxyConfiguration } from './kube-proxy.js'
 import { kubeletConfiguration } from './kubelet.js'
 import { kubeletPartOf, usersPart } from './kubelet-parts.js'
@@ -68,7 +70,7 @@ const etcdSection = (cluster: Cluster, machine: MachineSpec, timing: Timing, opt
   if (!cluster.etcd.external && hasEtcdPod(machine))
     return {
       local: {
-        imageTag: imageOfProgram('etcd').tag,
+        imageTag: etcdImageOf(cluster).tag,
         dataDir: etcdDataDir,
         extraArgs: args(etcdSettings(cluster, timing), etcdUserFlags(cluster)),
         ...(extraEnvs.length > 0 ? { extraEnvs } : {}),
@@ -170,7 +172,7 @@ const clusterConfiguration = (cluster: Cluster, machine: MachineSpec, timing: Ti
           ['shutdown-watch-termination-grace-period', watchDrain],
           ['default-not-ready-toleration-seconds', Math.round(node.tolerationMs / 1000)],
           ['default-unreachable-toleration-seconds', Math.round(node.tolerationMs / 1000)],
-          ['kubelet-certificate-authority', `${pkiDir}/ca.crt`],
+          ['kubelet-certificate-authority', verifiesKubelets(cluster) ? `${pkiDir}/ca.crt` : undefined],
           ['etcd-readycheck-timeout', duration(timing.etcd.readyCheckMs)],
           ['endpoint-reconciler-type', endpointReconciler(cluster)],
           ['etcd-prefix', cluster.etcd.external?.prefix],
@@ -260,8 +262,8 @@ export const withoutImageTags = (config: string): string => config.replace(/^ +i
  * An API server listens only on the address of its machine, because a proxy on the same machine may use the same port on another address.
  * This is not in the ClusterConfiguration, because kubeadm stores that once for all machines.
  */
-export const renderApiServerAddress = (machine: MachineSpec): string =>
-  stringify([{ op: 'add', path: '/spec/containers/0/command/-', value: `--bind-address=${machine.address}` }])
+export const renderApiServerAddress = (machine: MachineSpec, everywhere = false): string =>
+  stringify([{ op: 'add', path: '/spec/containers/0/command/-', value: `--bind-address=${everywhere ? '0.0.0.0' : machine.address}` }])
 
 /** Settings without a field in the v1beta4 API. kubeadm reads them from its directory of patches, at init and at each upgrade. */
 export const renderApiServerPatch = (timing: Timing): string =>
@@ -288,14 +290,19 @@ export const etcdPatchPath = `${kubeadmPatchesDir}/etcd+strategic.yaml`
  * The manifest changes with it, so that the member hands over its leadership first and stops after the API server.
  */
 export const renderEtcdPatch = (
-  { kubernetesVersion }: Pick<Cluster, 'kubernetesVersion'>,
+  cluster: Pick<Cluster, 'kubernetesVersion' | 'keep'>,
   { processors = 2 }: Pick<RenderOptions, 'processors'>,
 ): string =>
   stringify({
-    metadata: { annotations: { ...versionAnnotation('etcd'), 'quorate.dev/kubelet': `v1.${parseVersion(kubernetesVersion).minor}` } },
+    metadata: {
+      annotations: {
+        ...versionAnnotation('etcd', etcdImageOf(cluster).version),
+        'quorate.dev/kubelet': `v1.${parseVersion(cluster.kubernetesVersion).minor}`,
+      },
+    },
     spec: {
       containers: [
-        { name: 'etcd', image: imageOfProgram('etcd').reference, resources: { requests: { cpu: processors < 2 ? '100m' : '500m' } } },
+        { name: 'etcd', image: etcdImageOf(cluster).reference, resources: { requests: { cpu: processors < 2 ? '100m' : '500m' } } },
       ],
     },
   })

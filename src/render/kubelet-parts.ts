@@ -3,6 +3,7 @@ import { ownedByKubelet, withoutOwned } from '../config/owned-fields.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { cloudKubelet } from './cloud.js'
 import { hardenedKubelet } from './hardened.js'
+import { keptKubelet } from './kept.js'
 
 /** What a feature adds to the kubelet of a machine. */
 export interface KubeletPart {
@@ -15,7 +16,7 @@ export interface KubeletPart {
 type Feature = (cluster: Cluster, machine: MachineSpec) => KubeletPart
 
 /** A feature that the cluster file does not use returns {}. Later ones win. */
-const features: readonly Feature[] = [hardenedKubelet, cloudKubelet]
+const features: readonly Feature[] = [hardenedKubelet, cloudKubelet, keptKubelet]
 
 export const usersPart = ({ kubelet }: Cluster | MachineSpec): KubeletPart => {
   const config = withoutOwned(kubelet?.config, ownedByKubelet, 'field')

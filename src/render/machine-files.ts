@@ -15,6 +15,7 @@ import { etcdGateFiles, etcdGateUnit, needsEtcdGate } from './etcd-health-gate.j
 import { haproxyConfigPath, haproxySessionsPath, renderHaproxy } from './haproxy.js'
 import { hostsBlockPath, renderHostsBlock } from './hosts.js'
 import { keepalivedConfigPath, proxyHealthCheck, renderKeepalived } from './keepalived.js'
+import { listensEverywhere } from './kept.js'
 import {
   etcdPatchPath,
   kubeadmConfigPath,
@@ -34,10 +35,10 @@ import { optionalPatches } from './patches.js'
 import { networkFiles, networkUnit } from './routes.js'
 import { renderSysctl, sysctlPath } from './sysctl.js'
 import {
-  kubeletDropIn,
   kubeletLinkScriptPath,
   kubeletUnitPath,
   renderKeepalivedDropIn,
+  renderKubeletDropIn,
   renderKubeletUnit,
   renderProxyDropIn,
 } from './systemd.js'
@@ -103,14 +104,14 @@ const timersOf = (cluster: Cluster, machine: MachineSpec): string[] => [
 ]
 
 const nodeFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, options: MachineFilesOptions): ManagedFile[] => [
-  ...containerdFiles(cluster, options),
+  ...(machine.keep ? [] : containerdFiles(cluster, options)),
   {
     path: kubeletUnitPath,
-    content: renderKubeletUnit(timing, options, isControlPlane(machine) ? timersOf(cluster, machine) : []),
+    content: renderKubeletUnit(timing, options, isControlPlane(machine) ? timersOf(cluster, machine) : [], machine.keep?.kubelet),
     mode: 0o600,
     unit: 'kubelet.service',
   },
-  ...(options.isHost ? [kubeletDropIn] : []),
+  ...(options.isHost ? [renderKubeletDropIn(machine.keep?.kubelet)] : []),
   script(kubeletLinkScriptPath, guestFile('services/kubelet-certificate.sh')),
   ...(isControlPlane(machine) ? kubeadmFiles(cluster, machine, timing, options) : workerFiles(cluster, machine, timing, options)),
   ...(options.lab ? [{ path: labResolvPath, content: renderLabResolv(cluster) }] : []),
@@ -125,7 +126,7 @@ const kubeadmFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, op
   ...backupFiles(cluster, etcdMachines(cluster), options),
   { path: kubeadmConfigPath, content: renderKubeadmConfig(cluster, machine, timing, options), mode: 0o600 },
   { path: `${kubeadmPatchesDir}/kube-apiserver+strategic.yaml`, content: renderApiServerPatch(timing) },
-  { path: `${kubeadmPatchesDir}/kube-apiserver+json.yaml`, content: renderApiServerAddress(machine) },
+  { path: `${kubeadmPatchesDir}/kube-apiserver+json.yaml`, content: renderApiServerAddress(machine, listensEverywhere(cluster, machine)) },
   ...kubeletPatchFiles(cluster, machine),
   ...optionalPatches(cluster, machine),
   ...(hasEtcdPod(machine) ? [{ path: etcdPatchPath, content: renderEtcdPatch(cluster, options) }] : []),

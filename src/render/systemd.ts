@@ -16,15 +16,17 @@ export const http2Environment = (timing: Timing): Record<string, string> => ({
   HTTP2_PING_TIMEOUT_SECONDS: String(wholeSeconds(timing.http2.pingMs)),
 })
 
-const kubeletStart = `ExecStart=/usr/local/bin/kubelet --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf \\
+const kubeletStart = (
+  program = '/usr/local/bin/kubelet',
+): string => `ExecStart=${program} --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf \\
   --config=/var/lib/kubelet/config.yaml $KUBELET_KUBEADM_ARGS $KUBELET_EXTRA_ARGS
 `
 
 /**
  * Compatible with kubeadm, which writes config.yaml and kubeadm-flags.env and starts the unit by this name. `more` = units that start
- * together with it.
+ * together with it. `program`: the kubelet of an adopted machine.
  */
-export const renderKubeletUnit = (timing: Timing, options: RenderOptions, more: readonly string[] = []): string => `[Unit]
+export const renderKubeletUnit = (timing: Timing, options: RenderOptions, more: readonly string[] = [], program?: string): string => `[Unit]
 Description=kubelet, the agent of Kubernetes on this node
 Wants=${['containerd.service', 'quorate-network.service', ...more].join(' ')}
 After=containerd.service quorate-network.service
@@ -37,7 +39,7 @@ EnvironmentFile=-/etc/default/kubelet
 ConfigurationDirectory=kubernetes/manifests
 ConfigurationDirectoryMode=0700
 ExecStartPre=${kubeletLinkScriptPath}
-${kubeletStart}Restart=always
+${kubeletStart(program)}Restart=always
 RestartSec=500ms
 KillMode=process
 LimitNOFILE=${options.lab ? 20000 : 1048576}
@@ -47,14 +49,14 @@ WantedBy=multi-user.target
 `
 
 /** Drop-ins apply in the order of their names, so this one comes after 10-kubeadm.conf. */
-export const kubeletDropIn: ManagedFile = {
+export const renderKubeletDropIn = (program?: string): ManagedFile => ({
   path: `${units}/kubelet.service.d/quorate.conf`,
   unit: 'kubelet.service',
   content: `# The package kubeadm contains a drop-in for this unit that starts another kubelet.
 [Service]
 ExecStart=
-${kubeletStart}`,
-}
+${kubeletStart(program)}`,
+})
 
 /** After a crash, the proxy restarts within some hundredths of a second, without a limit of attempts. */
 export const renderProxyDropIn = (unit: 'haproxy' | 'nginx', { lab }: RenderOptions): ManagedFile => ({

@@ -76,8 +76,11 @@ const fields: Readonly<Record<string, string>> = {
 export const clusterSet = (ctx: StepContext): ObjectSet => ({
   record: { namespace: 'kube-system', name: 'quorate-written' },
   objects: objectsOf(ctx),
-  // Their Corefile depended only on the DNS domain, which cannot change.
-  assumed: corednsObjects({ ...ctx.cluster, dns: { replicas: ctx.cluster.dns.replicas } }).filter(({ kind }) => kind === 'ConfigMap'),
+  // The Corefile of earlier versions depended only on the DNS domain, which cannot change.
+  assumed: [
+    ...(ctx.adopted?.objects ?? []),
+    ...corednsObjects({ ...ctx.cluster, dns: { replicas: ctx.cluster.dns.replicas } }).filter(({ kind }) => kind === 'ConfigMap'),
+  ],
   fieldOf: (name, path) =>
     fields[`${name} ${path}`] ??
     (name === 'Deployment kube-system/coredns' && path.includes('.resources.') ? 'spec.dns.resources' : undefined),

@@ -1,5 +1,6 @@
 import type { EtcdClient } from '../client/etcd.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
+import type { KubernetesObject } from '../client/kubernetes-object.js'
 import type { Fleet } from '../machine/fleet.js'
 import type { Machine } from '../machine/machine.js'
 import type { Cluster } from '../model/cluster.js'
@@ -17,6 +18,13 @@ export interface HostAccess {
   known: boolean
   /** Returns a client for the first of its API servers that is ready. Undefined if there is none within the deadline. */
   api(deadlineMs: number): Promise<KubernetesClient | undefined>
+}
+
+export interface Adopted {
+  /** By machine, the digests of its owner's files, by path. Undefined for a machine that did not respond. */
+  machines: ReadonlyMap<string, Readonly<Record<string, string>> | undefined>
+  /** The objects that quorate declares, as the owner had them. */
+  objects: readonly KubernetesObject[]
 }
 
 /** Everything that a step can use. It is passed in, so that a plan with 500 fake machines runs the same code. */
@@ -68,6 +76,8 @@ export interface StepContext {
   acceptLoss?: boolean
   /** Machines that were load balancers of the running cluster and stay without this role. */
   formerBalancers: readonly string[]
+  /** What `quorate adopt` found in a cluster of kubeadm, as far as it is not taken over yet. */
+  adopted?: Adopted
   /** Hosts that did not respond when new hosts were inspected. Only members of the cluster may be changed among them. */
   uninspected?: ReadonlySet<string>
   /** Uploads packages, programs and images to a machine. Undefined for a plan. */

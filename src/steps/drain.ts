@@ -7,25 +7,27 @@ import type { Drained, DrainOptions } from '../drain/drain.js'
 import { isFenced } from '../drain/fence.js'
 import { endTurn } from '../drain/turn.js'
 import { requireOtherZonesInUse } from '../drain/zones.js'
+import { pick } from '../machine/ssh-fleet.js'
 import type { StepContext } from './context.js'
 import { takeBack } from './fence.js'
 import { movePods, withLosses } from './move-pods.js'
-import { stampPath } from './stamp.js'
+import { adoptedStamp, stampPath } from './stamp.js'
 import type { StepWork } from './step.js'
 
 /** Exists from the start of a drain until the node takes pods again, so that a killed run uncordons it later. */
 export const drainedStamp = stampPath('drained')
 const stampContent = 'upgrade\n'
 
-/** Kubernetes does not support another minor version of kubelet under running pods. A patch release leaves them alone. */
+/** Kubernetes does not support another minor version of kubelet under running pods. A patch release leaves them alone. An adopted node is also drained before it gets quorate's containerd and kubelet. */
 export const drainForUpgrade: StepWork = {
   observe: async (ctx, machine) => {
     const { versions, units, files } = await ctx.facts(machine)
     const [was, will] = [versions.kubelet, ctx.bundleVersions.kubelet]
-    if (!was || !will || units['kubelet.service'] !== 'active' || !(await ctx.inService())) return { state: 'done' }
-    if (parseVersion(was).minor === parseVersion(will).minor) return { state: 'done' }
+    const isOwners = !was && files[adoptedStamp] !== undefined && !pick(ctx.cluster.machines, machine).keep
+    if (!(was || isOwners) || !will || units['kubelet.service'] !== 'active' || !(await ctx.inService())) return { state: 'done' }
+    if (was && parseVersion(was).minor === parseVersion(will).minor) return { state: 'done' }
     const begun = files[drainedStamp] === undefined ? '' : '; begun before'
-    const reason = `kubelet ${was} becomes ${will}${begun}`
+    const reason = `${was ? `kubelet ${was} becomes ${will}` : 'containerd and kubelet are replaced'}${begun}`
     return withLosses(ctx, machine, { how: 'upgrade' }, { state: 'todo', reason, interrupts: ['kubelet'] })
   },
   run: async (ctx, machine) => {

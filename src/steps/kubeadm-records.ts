@@ -33,16 +33,20 @@ const correctedInfo = async ({ cluster }: StepContext, client: Pick<KubernetesCl
 
 const recordPlace = { namespace: 'kube-system', name: 'quorate-written-kubeadm' }
 
-const storedConfigs = async (client: Pick<KubernetesClient, 'find'>): Promise<KubernetesObject[]> => {
+export const storedConfigs = async (client: Pick<KubernetesClient, 'find'>): Promise<KubernetesObject[]> => {
   const found = ['kubeadm-config', 'kubelet-config'].map((name) => client.find(`/api/v1/namespaces/kube-system/configmaps/${name}`))
   return (await Promise.all(found)).flatMap((one) => one ?? [])
 }
 
 /** Edits in kubeadm's ConfigMaps. kubeadm replaces their whole data, so an edit is kept only while the step has nothing to do. */
-const reviewConfigs = async (client: KubernetesClient, kept: boolean): Promise<{ live: KubernetesObject; edits: Edit[] }[]> => {
+const reviewConfigs = async (
+  { adopted }: StepContext,
+  client: KubernetesClient,
+  kept: boolean,
+): Promise<{ live: KubernetesObject; edits: Edit[] }[]> => {
   const [configs, record] = await Promise.all([storedConfigs(client), readRecord(client, recordPlace)])
   return configs.map((live) => {
-    const written = record.get(nameOf(live))
+    const written = record.get(nameOf(live)) ?? adopted?.objects.find((one) => nameOf(one) === nameOf(live))
     const isEdited =
       foreignFields(live, ['kubeadm', 'quorate']).some(([top]) => top === 'f:data') && !isDeepStrictEqual(written?.data, live.data)
     const lines = written ? objectLines({ ...live, data: written.data }, live) : []
@@ -63,7 +67,7 @@ export const recordKubeadm: StepWork = {
   observe: (ctx) =>
     askApi(ctx, async (client) => {
       const outdated = await outdatedRecords(ctx, client)
-      const edits = (await reviewConfigs(client, !outdated && !ctx.overwrite)).flatMap((one) => one.edits)
+      const edits = (await reviewConfigs(ctx, client, !outdated && !ctx.overwrite)).flatMap((one) => one.edits)
       const reason = outdated ?? (edits.some(({ kept }) => !kept) ? 'its ConfigMaps were edited' : undefined)
       return { ...(reason ? { state: 'todo', reason } : { state: 'done' }), ...(edits.length > 0 ? { edits } : {}) }
     }),
@@ -71,7 +75,7 @@ export const recordKubeadm: StepWork = {
     const client = await requireApi(ctx)
     const machine = controlPlanes(ctx.cluster).find((m) => m.address === client.host) ?? controlPlanes(ctx.cluster)[0]
     if (!machine) throw problemError('unexpected-step-error', { reason: 'no control plane' })
-    await setAsideObjects(ctx, await askApiServer(ctx, (client) => reviewConfigs(client, false)))
+    await setAsideObjects(ctx, await askApiServer(ctx, (client) => reviewConfigs(ctx, client, false)))
     const script = guestScript('steps/record-kubeadm.sh', { config: kubeadmConfigPath })
     const result = await ctx.fleet.machine(machine.name).sh(script, { timeoutMs: recordMs, allowFailure: true })
     if (result.exit !== 0)

@@ -22,7 +22,7 @@ import { leavesVirtualIp, nothingPending, pendingFile, pendingPath, readPending 
 import { registryConflict, removePullFiles, unusedPullFiles, withPasswords } from './pull-settings.js'
 import { keepCopies, ownersFiles } from './replaced-files.js'
 import type { Seen, StepWork } from './step.js'
-import { interruptedBy, interruptedByProgram, isOfEntry, occupiedUnits, type UnitAction, unitActions } from './units.js'
+import { entryConfigs, interruptedBy, interruptedByProgram, isOfEntry, occupiedUnits, type UnitAction, unitActions } from './units.js'
 
 /** Space for images and containers on a new lab machine. Hosts are inspected before (preflight/rules/resources.ts). */
 const newMachineMiB = 4096
@@ -131,7 +131,9 @@ export const configureMachine: StepWork = {
     if (conflict) return { state: 'blocked', problem: conflict }
     if (!files) return { state: 'todo', reason: facts.reachable ? 'certificates are not issued yet' : 'does not answer' }
     const spec = ctx.cluster.machines.find((m) => m.name === machine)
-    const occupied = spec ? occupiedUnits(ctx.cluster, spec, facts) : []
+    // The load balancers of an adopted cluster are handed over by an earlier step.
+    const isHandedOver = (unit: string): boolean => ctx.adopted?.machines.get(machine)?.[entryConfigs[unit] ?? ''] !== undefined
+    const occupied = spec ? occupiedUnits(ctx.cluster, spec, facts).filter((unit) => !isHandedOver(unit)) : []
     if (occupied.length > 0) return { state: 'blocked', problem: problem('service-in-use', { units: occupied.join(' and ') }, { machine }) }
     let complete: ManagedFile[]
     try {

@@ -37,8 +37,12 @@ export const bundlePartOf = ({ roles }: MachineSpec): BundlePart => {
 /** Whether the machine runs a kubelet. */
 export const isNode = (part: BundlePart): boolean => part === 'control-plane' || part === 'worker'
 
-/** Content of the stamp. It includes the part, because a machine may need more files when its roles change. */
-export const bundleStamp = (digest: string, part: BundlePart): string => `${digest}${part === 'control-plane' ? '' : ` ${part}`}\n`
+/** Content of the stamp. It includes the part, because a machine may need more files when its roles change, or when it no longer `keeps` any. */
+export const bundleStamp = (digest: string, part: BundlePart, keeps = false): string =>
+  `${digest}${part === 'control-plane' ? '' : ` ${part}`}${keeps ? ' kept' : ''}\n`
+
+/** Whether a machine has this program from the former owner of an adopted cluster, so that the bundle's is not installed. */
+export const keepsProgram = ({ keep }: MachineSpec, name: string): boolean => keep !== undefined && [...nodePrograms, 'ctr'].includes(name)
 
 /**
  * Content of the stamp after the update of a single component. The next `apply` installs what else differs from the bundle, which the versions
@@ -57,8 +61,9 @@ const hasSameBuilds = ({ bundleDigest }: StepContext, { files }: Pick<MachineFac
 
 /** Whether the stamp on a machine covers everything that it needs from the bundle. */
 const isEnough = (ctx: StepContext, machine: string, digest: string | undefined): boolean => {
-  const needed = parts.indexOf(bundlePartOf(pick(ctx.cluster.machines, machine)))
-  return parts.slice(0, needed + 1).some((part) => digest === sha256(bundleStamp(ctx.bundleDigest, part)))
+  const spec = pick(ctx.cluster.machines, machine)
+  const needed = parts.indexOf(bundlePartOf(spec))
+  return parts.slice(0, needed + 1).some((part) => digest === sha256(bundleStamp(ctx.bundleDigest, part, spec.keep !== undefined)))
 }
 
 const isInstalled = (ctx: StepContext, machine: string, { files }: MachineFacts): boolean =>

@@ -55,7 +55,7 @@ export const removePullFiles = async (ctx: StepContext, machine: string, paths: 
 /** Why the containerd of a host cannot get its first registry. */
 export const registryConflict = async (ctx: StepContext, { machine, reachable, files }: MachineFacts): Promise<Problem | undefined> => {
   const isFirst = Object.keys(ctx.cluster.registries ?? {}).length > 0 && files[registriesScriptPath] === undefined
-  if (!isFirst || !reachable || ctx.fleet.isLab || !nodes(ctx.cluster).some(({ name }) => name === machine)) return undefined
+  if (!isFirst || !reachable || ctx.fleet.isLab || !nodes(ctx.cluster).some(({ name, keep }) => name === machine && !keep)) return undefined
   const { stdout } = await ctx.fleet.machine(machine).sh(guestScript('observe/registry-conflicts.sh', {}), { timeoutMs: 30_000 })
   const [, kind, path] = /^(mirrors|verifiers) (.+)$/m.exec(stdout) ?? []
   return path ? problem(kind === 'mirrors' ? 'owner-has-mirrors' : 'owner-verifies-images', { path }, { machine }) : undefined

@@ -9,7 +9,7 @@ import { formerFiles } from './former-files.js'
 import { pendingPath } from './pending.js'
 import { uploadStamp } from './programs.js'
 import { pullFolders } from './pull-settings.js'
-import { stampPath } from './stamp.js'
+import { adoptedStamp, stampPath } from './stamp.js'
 import { usersKeysPath } from './static-pods/encryption.js'
 import { agePath, entryConfigPaths, entryPrograms, managedUnits } from './units.js'
 
@@ -25,6 +25,7 @@ export const questionsAbout = (files: readonly string[]): MachineQuestions => ({
     ...controlPlaneFiles,
     uploadStamp,
     drainedStamp,
+    adoptedStamp,
     pendingPath,
   ],
   folders: pullFolders,

@@ -6,7 +6,7 @@ import type { MachineFacts } from '../model/observed.js'
 import type { Interrupted } from '../model/plan.js'
 import { problemError } from '../model/problem.js'
 import type { StepContext } from './context.js'
-import { type BundlePart, bundlePartOf, installPrograms, isNode, mixedStamp, uploadPrograms } from './programs.js'
+import { type BundlePart, bundlePartOf, installPrograms, isNode, keepsProgram, mixedStamp, uploadPrograms } from './programs.js'
 import { stampPath } from './stamp.js'
 import { staticPods } from './static-pods/files.js'
 import type { StepWork } from './step.js'
@@ -23,6 +23,7 @@ const absentPrograms = (ctx: StepContext, { machine, files }: MachineFacts): str
   return installedPrograms()
     .filter((path) => files[path] === undefined)
     .map((path) => basename(path))
+    .filter((name) => !keepsProgram(pick(ctx.cluster.machines, machine), name))
     .filter((name) => name in ctx.bundleVersions && (isNode(part) || (part === 'etcd' && name.startsWith('etcd'))))
 }
 
@@ -41,6 +42,7 @@ const removedImages = async (ctx: StepContext, facts: MachineFacts): Promise<str
   const present = stdout.split('\n')
   return select(await readPins(ctx.cluster.kubernetesVersion), wantedBy(ctx.cluster))
     .images.filter(({ program }) => part === 'control-plane' || !staticPods.some((name) => name === program))
+    .filter(({ program }) => program !== 'kube-proxy' || !ctx.cluster.keep?.kubeProxy)
     .map(({ reference }) => reference)
     .filter((reference) => !present.includes(reference))
 }

@@ -17,3 +17,6 @@ export const stampOf = (what: string, ...inputs: string[]): Stamp => {
 }
 
 export const stampPath = (what: string): string => `${stampDir}/${what}`
+
+/** Exists on a machine that ran a cluster of kubeadm before, from the moment when its owner's files are set aside. guest/leave/ knows it too. */
+export const adoptedStamp = stampPath('adopted')

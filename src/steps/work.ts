@@ -20,6 +20,7 @@ import { installBundle, uploadBundle } from './removed-parts.js'
 import { renewExpired } from './renew-expired.js'
 import type { Step, StepWork } from './step.js'
 import { withSwitchedOff } from './switched-off.js'
+import { withKeptKubelet, withOtherCgroupDriver } from './takeover/kept-programs.js'
 import { checkUserEtcd } from './user-etcd.js'
 import { startWorker } from './worker.js'
 
@@ -27,8 +28,8 @@ import { startWorker } from './worker.js'
 export const stepWork: Readonly<Record<string, StepWork>> = {
   'machines/reach': reachMachine,
   'machines/renew': renewExpired,
-  'machines/upload': withEtcdDisk(withKubeletFlags(uploadBundle)),
-  'machines/install': installBundle,
+  'machines/upload': withKeptKubelet(withEtcdDisk(withKubeletFlags(uploadBundle))),
+  'machines/install': withOtherCgroupDriver(installBundle),
   'machines/configure': configureMachine,
   'balancer/peers': introduceBalancers,
   'balancer/release': releaseVirtualIp,

@@ -123,6 +123,8 @@ interface Effect {
   value: unknown
   /** Text that the outcome contains only with this value. */
   text: string
+  /** The outcome contains the text only without this value. */
+  removes?: true
   base?: keyof typeof bases
   /** Other fields that the value requires, set at the same time. */
   with?: Record<string, unknown>
@@ -138,6 +140,11 @@ const ssh = (path: string): Record<string, Effect> => ({
 
 const withProxy = (more: Fields): Fields => ({ 'spec.proxy': { url: 'http://wall.example', ...more } })
 const withPort = (): Fields => ({ 'spec.firewall': { ports: [{ port: 53 }] } })
+
+const kept = (): Fields => ({
+  'spec.network.plugin': 'none',
+  'spec.machines[].keep': { kubelet: '/usr/bin/kubelet', cgroupDriver: 'systemd' },
+})
 
 const effects: Record<string, Effect> = {
   'metadata.name': { value: 'winter', text: 'winter' },
@@ -251,6 +258,19 @@ const effects: Record<string, Effect> = {
   'spec.firewall.ports[].protocol': { value: 'udp', text: 'udp:53:cluster', with: withPort() },
   'spec.firewall.ports[].from': { value: ['10.1.0.0/16'], text: 'tcp:53:10.1.0.0/16', with: withPort() },
   'spec.firewall.ports[].roles': { value: ['worker'], text: 'MORE_PORTS="tcp:53:cluster"\nPODS', with: withPort() },
+  'spec.keep.unverifiedKubelets': { value: true, text: 'kubelet-certificate-authority', removes: true },
+  'spec.keep.kubeProxy.mode': { value: 'ipvs', text: 'mode: ipvs', with: { 'spec.keep.kubeProxy.image': 'my/proxy:v1' } },
+  'spec.keep.kubeProxy.image': { value: 'my/proxy:v1', text: '"image":"my/proxy:v1"', with: { 'spec.keep.kubeProxy.mode': 'ipvs' } },
+  'spec.keep.etcdImage': { value: 'my/etcd:3.6.999-0', text: 'image: my/etcd:3.6.999-0' },
+  'spec.keep.corefile': { value: true, text: 'lameduck 5s', removes: true },
+  'spec.machines[].keep.kubelet': { value: '/opt/kubelet', text: 'ExecStart=/opt/kubelet ', with: kept() },
+  'spec.machines[].keep.cgroupDriver': { value: 'cgroupfs', text: 'cgroupDriver: cgroupfs', with: kept() },
+  'spec.machines[].keep.serverTLSBootstrap': { value: true, text: 'serverTLSBootstrap: true', with: kept() },
+  'spec.machines[].keep.apiOnAllAddresses': {
+    value: true,
+    text: '--bind-address=0.0.0.0',
+    with: { 'spec.machines': machines('m', '10.99.0.1', ['control-plane', 'etcd', 'balancer']), 'spec.endpoint.port': 8443, ...kept() },
+  },
   ...ssh('spec.ssh'),
   'spec.machines[].name': { value: 'omega', text: 'omega' },
   'spec.machines[].address': { value: '10.99.0.99', text: '"10.99.0.99"]' },
@@ -328,12 +348,15 @@ describe('every field of the cluster file has an effect', () => {
     expect([...Object.keys(effects), ...ofLabs].sort()).toEqual([...all, ...maps].sort())
   })
 
-  it.each(Object.entries(effects))('%s', async (path, { value, text, base = 'plain', with: more = {} }) => {
+  it.each(Object.entries(effects))('%s', async (path, { value, text, removes = false, base = 'plain', with: more = {} }) => {
     const without = structuredClone(bases[base]) as Fields
     if (path === 'spec.network.plugin') set(without, path, 'none')
     const changed = structuredClone(without)
     for (const [other, its] of Object.entries(more)) set(changed, other, its)
     set(changed, path, value)
-    expect({ with: await isInOutcome(text, changed), without: await isInOutcome(text, without) }).toEqual({ with: true, without: false })
+    expect({ with: await isInOutcome(text, changed), without: await isInOutcome(text, without) }).toEqual({
+      with: !removes,
+      without: removes,
+    })
   })
 })

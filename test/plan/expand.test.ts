@@ -9,6 +9,7 @@ import { bootstrap, imagesStage, labStage } from '../../src/plan/phases.js'
 import { recoveryStages } from '../../src/plan/recovery-phases.js'
 import { removalStages } from '../../src/plan/removal-phases.js'
 import { followStages, restoreStages } from '../../src/plan/restore-phases.js'
+import { takeoverStage } from '../../src/plan/takeover-phases.js'
 import { demo } from '../demo.js'
 
 const machine = (name: string, i: number, ...roles: Role[]): MachineSpec => ({ name, address: `10.99.0.${i}`, roles })
@@ -82,7 +83,9 @@ describe('expand', () => {
       followStages,
       removalStages,
     ]
-    const phases = [...trees, recoveryStages('cp-1', [])].flat().flatMap((stage) => stage.phases)
+    const phases = [...trees, recoveryStages('cp-1', []), [takeoverStage({ machines: [], changesProxyMode: false, releasesPort: false })]]
+      .flat()
+      .flatMap((stage) => stage.phases)
     const defined = phases.map(({ id }) => id)
     expect([...defined].sort()).toEqual([...phaseIds].sort())
     for (const { id, needs } of phases) for (const need of needs) expect(defined, `a dependency of ${id}`).toContain(need.phase)

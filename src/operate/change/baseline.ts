@@ -3,6 +3,7 @@ import { isSilence } from '../../machine/ssh-errors.js'
 import type { CheckResult } from '../../model/check.js'
 import { type Cluster, controlPlanes, type MachineSpec, sameMachine, withoutMachines } from '../../model/cluster.js'
 import type { Session } from '../access/session.js'
+import { isUnfinished } from '../state/takeover.js'
 import { observing } from './claims-work.js'
 import { failingFast } from './fail-fast.js'
 import { type Identified, unreachableOf } from './identify.js'
@@ -34,10 +35,18 @@ const mayServe = (running: Cluster, unreachable: readonly string[]): boolean =>
   running.hosted !== undefined || controlPlanes(running).some(({ name }) => !unreachable.includes(name))
 
 /** The necessary checks of a session's cluster. Empty if this computer has no keys for it. */
-export const checksWithout = async (session: Session, absent: readonly string[]): Promise<CheckResult[]> =>
+export const checksWithout = async (session: Session, absent: readonly string[], only?: readonly string[]): Promise<CheckResult[]> =>
   session.connections
-    ? confirmCluster({ ...(await observing(session)), cluster: withoutMachines(session.cluster, absent), withAdvice: false })
+    ? confirmCluster({
+        ...(await observing(session)),
+        cluster: withoutMachines(session.cluster, absent),
+        withAdvice: false,
+        ...(only ? { only } : {}),
+      })
     : []
+
+/** The claims that hold without anything that quorate installs. */
+const ofAnyCluster = ['machines', 'etcd', 'control-plane', 'endpoint/answers', 'nodes/ready']
 
 /** `session` opens the running cluster. */
 export const observeBaseline = async (identified: Identified, session: () => Promise<Session>): Promise<Baseline> => {
@@ -46,7 +55,15 @@ export const observeBaseline = async (identified: Identified, session: () => Pro
   const isObserved = running !== undefined && isCompared(identified) && mayServe(running, unreachableOf(identified))
   if (!isObserved) return { ...identified, absent, checks: [] }
   const opened = await session()
-  return { ...identified, absent, checks: await checksWithout({ ...opened, fleet: failingFast(opened.fleet, identified) }, absent) }
+  return {
+    ...identified,
+    absent,
+    checks: await checksWithout(
+      { ...opened, fleet: failingFast(opened.fleet, identified) },
+      absent,
+      isUnfinished(identified.takeover) ? ofAnyCluster : undefined,
+    ),
+  }
 }
 
 export const failuresOf = ({ checks }: Pick<Baseline, 'checks'>): CheckResult[] => checks.filter(({ verdict }) => verdict !== 'True')

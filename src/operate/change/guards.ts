@@ -7,6 +7,7 @@ import type { Intent } from './command.js'
 import { blockedSteps, lostFunctions, overwrittenEdits, unacceptedLosses, unhealthy } from './guards/effects.js'
 import { missingMachines, renamedHosts, silentNewHosts, wrongAddresses } from './guards/machines.js'
 import { otherVersion, unfinishedChange, unfinishedRestore } from './guards/records.js'
+import { keptByOwner, unfinishedTakeover } from './guards/takeover.js'
 import type { Identified } from './identify.js'
 
 /** A guard is a pure function that returns its reasons against a change. */
@@ -16,6 +17,8 @@ type Guards<Guard> = readonly (readonly [guard: Guard, kinds: readonly Intent['k
 const beforeBaseline: Guards<(identified: Identified) => Problem[]> = [
   [foreignMachines, ['apply', 'restore', 'maintenance', 'operation', 'drill']],
   [({ place, ...asked }) => (place === 'hosts' ? newerChange(asked) : []), ['apply', 'restore', 'maintenance', 'drill']],
+  [keptByOwner, ['removal']],
+  [unfinishedTakeover, ['apply', 'maintenance', 'drill']],
   [renamedHosts, ['apply']],
   [wrongAddresses, ['apply', 'maintenance', 'operation', 'drill']],
   [unfinishedRestore, ['apply', 'maintenance']],

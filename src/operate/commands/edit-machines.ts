@@ -1,4 +1,5 @@
 import { formatAddress, parseAddress, prefixLength } from '../../base/ipv4.js'
+import { withoutMachineKeep } from '../../config/edit-keep.js'
 import { addMachines, type MachineRow, moveMachine, removeMachines } from '../../config/edit-machines.js'
 import { pick } from '../../machine/ssh-fleet.js'
 import { type Cluster, etcdMachines, type MachineSpec, type Role, workers } from '../../model/cluster.js'
@@ -133,7 +134,8 @@ export const prepareMove = async (file: string, name: string, address: string): 
         what: `the ssh.address of ${name} would still lead to the previous host`,
         remedy: 'change address and ssh.address in the file, then run: quorate apply --remove-machines',
       })
-    return moveMachine(text, name, address)
+    // The new host has none of the programs that the previous one kept.
+    return moveMachine(isMoved ? withoutMachineKeep(text, [name]) : text, name, address)
   }
   return changeOf('machine replace', file, [name], await editClusterFile(file, edit))
 }

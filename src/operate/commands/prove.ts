@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs'
 import { Readable } from 'node:stream'
+import { compareContent } from '../../backup/compare-content.js'
 import type { BackupKeys } from '../../backup/keys.js'
 import { type Manifest, parseProofName, proofName } from '../../backup/manifest.js'
 import { splitBackup } from '../../backup/place.js'
-import { type LocalSnapshot, withScratchEtcd } from '../../backup/scratch-etcd.js'
 import { reasonOf } from '../../base/reason.js'
 import { labPaths } from '../../lab/paths.js'
 import type { Cluster } from '../../model/cluster.js'
@@ -43,10 +43,11 @@ const recordProof = async (backup: string, at: string, emit: ApplyOptions['emit'
  * The same cluster in a separate lab. It does not share anything with the real cluster, which can also be a lab on this computer. It pulls
  * nothing, so it needs no password of a registry or proxy.
  */
-const asLab = ({ registries: _registries, proxy: _proxy, ...cluster }: Cluster): Cluster => ({
+const asLab = ({ registries: _registries, proxy: _proxy, keep, ...cluster }: Cluster): Cluster => ({
   ...cluster,
+  ...(keep?.corefile ? { keep: { corefile: true } } : {}),
   name: `${cluster.name.slice(0, 57)}-proof`,
-  machines: cluster.machines.map(({ ssh: _, ...machine }) => machine),
+  machines: cluster.machines.map(({ ssh: _, keep: _keep, ...machine }) => machine),
 })
 
 /** Otherwise this computer would download and run every application of the backup. */
@@ -78,16 +79,3 @@ export const proveBackup = async (backup: string, options: ApplyOptions & Backup
     if (existsSync(labPaths(stateRoot(), cluster).dir)) await down(cluster, { ...options, signal: new AbortController().signal })
   }
 }
-
-/**
- * Compares the hash and the number of objects with those of the cluster at the time of the backup. The hashes are comparable only if there
- * was no compaction in between. The backup of a large store has none.
- */
-const compareContent = ({ etcd }: Manifest, snapshot: LocalSnapshot): Promise<void> =>
-  withScratchEtcd(snapshot, async (client) => {
-    const { count } = await client.range('/registry/', { prefix: true, countOnly: true, revision: etcd.revision })
-    const { hash, compactRevision } = await client.hashKv(etcd.revision)
-    if (count === etcd.objects && (etcd.hash === '' || compactRevision !== etcd.compactRevision || hash === etcd.hash)) return
-    const reason = `it contains ${count} objects with hash ${hash} instead of ${etcd.objects} objects with hash ${etcd.hash}`
-    throw problemError('backup-not-proven', { name: snapshot.name, reason })
-  })

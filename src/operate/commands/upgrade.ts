@@ -1,5 +1,8 @@
+import { withoutKeptPrograms } from '../../config/edit-keep.js'
 import { withKubernetesVersion } from '../../config/edit-version.js'
+import { nextVersion } from '../../config/version-change.js'
 import type { ClientFigures } from '../../model/event.js'
+import { keepsPrograms } from '../../model/kept.js'
 import type { Plan } from '../../model/plan.js'
 import { problemError } from '../../model/problem.js'
 import { parseProbes } from '../../probes/application/probe.js'
@@ -49,8 +52,15 @@ const resolve = async (file: string, { to, back = false, probes, emit }: Upgrade
   await requireRunning(target, 'upgrade NAME')
   const [last, applied] = await Promise.all([readVersionRecord(target.state), readApplied(target.state)])
   if (!applied) throw problemError('cluster-not-built', { cluster: target.cluster.name })
-  const versions = chooseVersion(applied.cluster.kubernetesVersion, last, { to, back })
-  const edited = await editClusterFile(file, (text) => withKubernetesVersion(text, versions.to))
+  const running = applied.cluster.kubernetesVersion
+  // An adopted cluster gets the programs of quorate even if no newer version is pinned, or an interrupted upgrade has already changed it.
+  const isBegun = last?.ended === false
+  const staysAt =
+    keepsPrograms(applied.cluster) && !back && !isBegun && (!nextVersion(running) || !keepsPrograms(cluster))
+      ? cluster.kubernetesVersion
+      : undefined
+  const versions = chooseVersion(running, last, { to: to ?? staysAt, back })
+  const edited = await editClusterFile(file, (text) => withoutKeptPrograms(withKubernetesVersion(text, versions.to)))
   return { versions, after: targetOf(edited.cluster, target.state.place), save: edited.save }
 }
 

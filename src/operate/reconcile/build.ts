@@ -24,6 +24,7 @@ import { isOlder, versionBefore } from '../state/version-record.js'
 import { noteAddons, reportAddons, withAddons } from './addons.js'
 import { type Former, leaveFirst } from './former-machines.js'
 import { hardeningTree } from './hardening.js'
+import { endTakeover, takeoverTree, withAdopted } from './takeover/tree.js'
 
 export interface LabPart {
   lab: Lab
@@ -77,17 +78,20 @@ const buildingTree = async (
 ): Promise<Tree> =>
   without(
     session.excused?.workers ?? [],
-    await hardeningTree(session, {
-      stages: [...(labPart ? [labStage] : []), ...(hasLoaded(session.state.images) ? withImages : bootstrap), ...restore.stages],
-      ...(labPart ? { isRunning: (machine) => labPart.lab.isRunning(machine) } : {}),
-      work: {
-        ...restore.work,
-        'images/load': loadedImagesWork(session.state.images),
-        'claims/hold': claimsWork(session, claims),
-        'control-plane/answer': firstAnswer(session),
-        ...(labPart ? { 'lab/boot': bootWork(labPart, session.ctx.signal) } : {}),
-      },
-    }),
+    await takeoverTree(
+      session,
+      await hardeningTree(session, {
+        stages: [...(labPart ? [labStage] : []), ...(hasLoaded(session.state.images) ? withImages : bootstrap), ...restore.stages],
+        ...(labPart ? { isRunning: (machine) => labPart.lab.isRunning(machine) } : {}),
+        work: {
+          ...restore.work,
+          'images/load': loadedImagesWork(session.state.images),
+          'claims/hold': claimsWork(session, claims),
+          'control-plane/answer': firstAnswer(session),
+          ...(labPart ? { 'lab/boot': bootWork(labPart, session.ctx.signal) } : {}),
+        },
+      }),
+    ),
   )
 
 /**
@@ -152,12 +156,13 @@ const membersAfter = (running: Cluster, wanted: Cluster, former: Former | undefi
 
 /** Returns the missing steps without running them. `running`: the cluster after an earlier part of the change. `before`: the checks of the baseline. */
 export const planCluster = async (
-  session: Session,
+  opened: Session,
   lab: Lab | undefined,
   former?: Former,
   running?: Cluster,
   before: readonly CheckResult[] = [],
 ): Promise<Plan> => {
+  const session = await withAdopted(opened)
   const image = (): never => {
     throw new Error('a plan starts no machines')
   }
@@ -168,11 +173,12 @@ export const planCluster = async (
 
 /** Runs the missing steps until the claims hold. `changed` shows whether a step of this run changed anything. */
 export const buildCluster = async (
-  session: Session,
+  opened: Session,
   labPart: LabPart | undefined,
   changed: () => boolean,
   { absent = [], restore, former, goal, kubernetesDigest, onAccepted, requiresAddons = false }: BuildOptions = {},
 ): Promise<Built> => {
+  const session = await withAdopted(opened)
   let checks: CheckResult[] = []
   const hold = (results: CheckResult[]): void => {
     checks = results
@@ -191,6 +197,7 @@ export const buildCluster = async (
   if (absent.length > 0) checks = await confirmCluster(await observing(session))
   await noteAddons(session, outcome)
   await recordApplied(recorded)
+  if (absent.length === 0) await endTakeover(session)
   const kubeconfigPath = await writeKubeconfig(session, await labPart?.lab.relayPort())
   reportAddons(session, outcome, requiresAddons)
   return { outcome, checks, kubeconfigPath }

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseVersion } from '../../config/versions.js'
+import { releasedMachines } from '../../model/kept.js'
 import type { Problem } from '../../model/problem.js'
 import { requireApi } from '../../steps/ask-api.js'
 import { failuresOf } from '../change/baseline.js'
@@ -35,9 +36,12 @@ export const examineVersionChange = async ({ baseline, session }: Context): Prom
   return (await objectsOfRemovedApis(ctx, change.to)).map((error) => error.problem)
 }
 
-/** If the file contains another version than the cluster runs, saves a backup on this computer, unless the change continues. */
+/** If the file contains another version than the cluster runs, or ends what an adopted node keeps, saves a backup on this computer, unless the change continues. */
 export const beginVersionChange = async ({ baseline, session, options }: Context): Promise<void> => {
   const change = versionChangeIn(baseline)
+  const { applied, intended, cluster } = baseline
+  const beginsRelease = applied !== undefined && !intended && releasedMachines(applied.cluster, cluster).length > 0
+  if (!change && beginsRelease) await backupBeforeChange(await session(), `before-${cluster.kubernetesVersion}`)
   if (!change) return
   options.emit({ type: 'note', level: 'info', text: `Kubernetes ${change.from} becomes ${change.to}` })
   if (change.continues) return

@@ -10,11 +10,13 @@ import { examineNewHosts, examineQueues } from './inspect-hosts.js'
 import { examineLowerQuota } from './lower-quota.js'
 import { examinePullPasswords } from './pull-passwords.js'
 import { examineNames } from './removed-names.js'
+import { examineTakeover } from './takeover/examine.js'
 
 /** Returns reasons against applying the file, and changes nothing. Unlike a guard, it may ask machines and programs. */
 type Examination = (context: Context<PlanOptions>, dataLost: readonly string[]) => Problem[] | Promise<Problem[]>
 
 const examinations = {
+  takeover: examineTakeover,
   programs: askPrograms,
   lowerQuota: examineLowerQuota,
   hostedFiles: ({ target, baseline }) => examineHostedFiles(target.cluster, baseline.files[0]),

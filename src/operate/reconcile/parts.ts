@@ -1,5 +1,6 @@
 import { missingMembers } from '../../config/fixed-fields.js'
 import { type Cluster, etcdMachines, type MachineSpec, sameMachine, topologyOf } from '../../model/cluster.js'
+import { keptMachines, verifiesKubelets } from '../../model/kept.js'
 import { formerBalancers, newBalancers, withBalancers } from '../access/former-balancers.js'
 import { reachedAs, type Target } from '../access/place.js'
 import { possibleFiles, readIntended } from '../state/applied.js'
@@ -71,5 +72,14 @@ export const partsOf = async (target: Target, former: Former | undefined): Promi
   ]
   // The machines that have joined serve, too, before others leave.
   const last = former && { former: { ...former, before: before.at(-1)?.cluster ?? former.before } }
-  return [...early, { cluster: target.cluster, aim: aims.join(', '), ...last }]
+  const aim = aims.join(', ')
+  // API servers change before the workers, and must not verify a kubelet before it has its new certificate.
+  if (!running || keptMachines(running).length === 0 || !verifiesKubelets(target.cluster))
+    return [...early, { cluster: target.cluster, aim, ...last }]
+  const unverified = (cluster: Cluster): Cluster => ({ ...cluster, keep: { ...cluster.keep, unverifiedKubelets: true } })
+  return [
+    ...early.map((part) => ({ ...part, cluster: unverified(part.cluster) })),
+    { cluster: unverified(target.cluster), aim: aim || 'the nodes get the containerd and the kubelet of quorate', ...last },
+    { cluster: target.cluster, aim: 'the API servers verify the kubelets' },
+  ]
 }

@@ -17,6 +17,7 @@ import { collectStages, type StageTime, sumOfStages } from '../change/stages.js'
 import type { ApplyOptions } from '../options.js'
 import { readApplied, recordedDigest } from '../state/applied.js'
 import type { Place } from '../state/state.js'
+import { isUnfinished } from '../state/takeover.js'
 import { type BuildOptions, type Built, buildCluster, requirePossible } from './build.js'
 import { bundleFor, labImageOf, programsOf } from './bundle.js'
 import { requireCompatibleLabs } from './compatible-labs.js'
@@ -24,6 +25,7 @@ import { beginEncryption, nextPhase } from './encryption/phases.js'
 import { formerMachines } from './former-machines.js'
 import { type Part, partsOf } from './parts.js'
 import { renewOldAuthorities } from './renew-old-authorities.js'
+import { backUpBeforeTakeover } from './takeover/backup.js'
 import { withUnfinishedRestore } from './unfinished-restore.js'
 import { hostedUploader, uploader } from './upload.js'
 
@@ -64,8 +66,8 @@ const buildParts = async (context: Context<ApplyOptions>, parts: readonly Part[]
   // If something forbids a later part, the first one must not begin.
   for (const [i, part] of parts.slice(1).entries())
     await requirePossible({ cluster: part.cluster, state }, intent.restore, parts[i]?.cluster)
-  // A change with several parts moves functions between machines that serve.
-  const measure = intent.measure ?? parts.some(({ aim }) => aim !== '')
+  // A takeover, or a change with several parts, moves functions between machines that serve.
+  const measure = intent.measure ?? (parts.some(({ aim }) => aim !== '') || isUnfinished(context.baseline.takeover))
   const results: ApplyResult[] = []
   for (const part of parts) {
     const leaving = part.former ? { former: part.former } : {}
@@ -197,6 +199,8 @@ const reconcileOnce = async ({ target, options, baseline }: Context<ApplyOptions
     close = session.close
     // Before the first change, because it can take minutes, or fail.
     if (!lab && (await lacksPrograms(session))) await bundle()
+    // A restore replaces the data, and the cluster may not serve.
+    if (!intent.restore) await backUpBeforeTakeover(session, bundle)
     const part = lab && { lab, image: async () => labImageOf(await bundle()) }
     const kubernetesDigest = (await preparing)?.kubernetesDigest ?? recorded
     const work = (): Promise<Built> => buildCluster(session, part, () => changed, { ...intent, kubernetesDigest })

@@ -17,12 +17,13 @@ import {
   bundlePartOf,
   bundleStamp,
   isNode,
+  keepsProgram,
   mixedStamp,
   stampsWithSameBuilds,
   uploadDir,
   uploadStamp,
 } from '../../steps/programs.js'
-import { stampPath } from '../../steps/stamp.js'
+import { adoptedStamp, stampPath } from '../../steps/stamp.js'
 import { packageScript } from './install.js'
 
 const imageDir = '/var/lib/quorate/install'
@@ -101,7 +102,7 @@ export const uploader =
     const machine = fleet.machine(name)
     const spec = pick(cluster.machines, name)
     const part = bundlePartOf(spec)
-    const stamp = bundleStamp(bundle.digest, part)
+    const stamp = bundleStamp(bundle.digest, part, spec.keep !== undefined)
     let done = 0
     let total = 1
     const report = (note: string): void =>
@@ -112,7 +113,13 @@ export const uploader =
     const installedStamp = await machine.read(stampPath('bundle'))
     if (installedStamp === stamp) return
 
-    const [files, text, present] = await Promise.all([filesFor(bundle.layer, part), machine.read(versionsPath), imagesOn(machine)])
+    const [all, text, present, adopted] = await Promise.all([
+      filesFor(bundle.layer, part),
+      machine.read(versionsPath),
+      imagesOn(machine),
+      machine.read(adoptedStamp),
+    ])
+    const files = all.filter((path) => !keepsProgram(spec, basename(path)))
     const versions = parseVersions(text ?? '')
     const isCurrent = (path: string): boolean => {
       const program = basename(path)
@@ -124,8 +131,12 @@ export const uploader =
       stampsWithSameBuilds(bundle.digest).includes(installedStamp ?? '') ||
       Object.entries(bundle.versions).some(([program, version]) => (versions[program] ?? version) !== version)
     const programs = isOtherRelease || missing.some((path) => bundle.versions[basename(path)]) ? missing : files
-    const needed = imagesFor(bundle, part)
-    const images = needed.filter((one) => present.get(one.reference) !== one.digest)
+    // The bundle's kube-proxy has the name of the official image, but only the programs for nftables.
+    const needed = imagesFor(bundle, part).filter(({ archive }) => basename(archive, '.tar') !== 'kube-proxy' || !cluster.keep?.kubeProxy)
+    // Pods of an adopted node may need more than the bundle's image with the same name has.
+    const images = needed.filter(({ reference, digest }) =>
+      adopted === undefined ? present.get(reference) !== digest : !present.has(reference),
+    )
     total += programs.length + images.length
 
     await machine.sh(`rm -rf ${uploadDir}`)
@@ -142,7 +153,9 @@ export const uploader =
     const pinned = needed.map((one) => one.reference)
     if (pinned.length > 0) await importImages(machine, images, { present, pinned, owner: 'quorate', report })
     const installed = Object.fromEntries(
-      Object.entries(bundle.versions).filter(([program]) => isNode(part) || files.some((path) => basename(path) === program)),
+      Object.entries(bundle.versions).filter(
+        ([program]) => (isNode(part) && !keepsProgram(spec, program)) || files.some((path) => basename(path) === program),
+      ),
     )
     await machine.write([{ path: `${uploadDir}/versions`, content: textOf({ ...versions, ...installed }) }])
     await machine.write([{ path: uploadStamp, content: stamp, mode: 0o600 }])

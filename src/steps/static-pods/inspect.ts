@@ -90,7 +90,8 @@ export const inspectOutputs = async (ctx: StepContext, machine: string, isCurren
   // A restart that did not end may have written any manifest without its digest.
   const isSettled = !isRestartUnfinished(facts)
   const differs = paths.some((path) => isUnrecorded(path) && now('live', path) !== now('wanted', path))
-  const before = differs && isSettled && inputs.some(isNew) ? await render(target, paths) : undefined
+  // An adopted machine has no configuration of quorate that a dry run could use.
+  const before = differs && isSettled && inputs.some(isNew) && !ctx.adopted?.machines.has(machine) ? await render(target, paths) : undefined
   return paths.flatMap((path): Output[] => {
     const [live, wanted, former] = [now('live', path), now('wanted', path), before?.('wanted', path)]
     if (wanted === undefined) return []

@@ -1,0 +1,69 @@
+import { type Cluster, sameMachine } from '../../../model/cluster.js'
+import { hasKubeProxy } from '../../../model/node.js'
+import { withTakeover } from '../../../plan/takeover-phases.js'
+import { isColocated } from '../../../render/endpoint.js'
+import { listensEverywhere } from '../../../render/kept.js'
+import type { Adopted } from '../../../steps/context.js'
+import type { StepWork } from '../../../steps/step.js'
+import { withKubernetesService } from '../../../steps/takeover/kubernetes-service.js'
+import { setOwnersFilesAside } from '../../../steps/takeover/owners-files.js'
+import { removeFormerProxyRules } from '../../../steps/takeover/proxy-rules.js'
+import { stepWork } from '../../../steps/work.js'
+import type { Session } from '../../access/session.js'
+import type { Tree } from '../../change/engine.js'
+import { possibleFiles } from '../../state/applied.js'
+import { keepTakeover, readTakeover, type Takeover } from '../../state/takeover.js'
+import { backupWork } from './backup.js'
+
+/** A machine with another address is another host, which the owner never had. */
+const machinesIn = (cluster: Cluster, { machines }: Takeover): Takeover['machines'] =>
+  machines.filter((found) => cluster.machines.some((machine) => sameMachine(found, machine)))
+
+export const adoptedIn = (cluster: Cluster, takeover: Takeover): Adopted => ({
+  machines: new Map(machinesIn(cluster, takeover).map(({ name, files }) => [name, files])),
+  objects: takeover.objects,
+})
+
+/** The session, whose steps also know what `quorate adopt` has found. */
+export const withAdopted = async (session: Session): Promise<Session> => {
+  const takeover = await readTakeover(session.state)
+  return takeover ? { ...session, ctx: { ...session.ctx, adopted: adoptedIn(session.cluster, takeover) } } : session
+}
+
+const releasesPort = (running: Cluster, wanted: Cluster): boolean =>
+  wanted.machines.some(
+    (machine) =>
+      isColocated(wanted, machine) &&
+      !listensEverywhere(wanted, machine) &&
+      running.machines.some((before) => sameMachine(before, machine) && listensEverywhere(running, before)),
+  )
+
+/** Adds the phases of the takeover, and of the end of what was kept, to the tree of a cluster that kubeadm built. */
+export const takeoverTree = async (session: Session, tree: Tree): Promise<Tree> => {
+  const { cluster, ctx, connections, state } = session
+  const files = await possibleFiles(state)
+  const needs = {
+    machines: [...(ctx.adopted?.machines.keys() ?? [])],
+    changesProxyMode: hasKubeProxy(cluster) && !cluster.keep?.kubeProxy && files.some(({ keep }) => keep?.kubeProxy),
+    releasesPort: files.some((running) => releasesPort(running, cluster)),
+  }
+  return {
+    ...tree,
+    stages: withTakeover(tree.stages, needs),
+    work: {
+      'control-plane/start': withKubernetesService(stepWork['control-plane/start'] as StepWork, connections?.apiServers ?? new Map()),
+      ...tree.work,
+      'takeover/backup': backupWork(session),
+      'takeover/files': setOwnersFilesAside,
+      'takeover/proxy-rules': removeFormerProxyRules,
+    },
+  }
+}
+
+/** Call this when all checks have passed. Workers that were left out are taken over by a later change. */
+export const endTakeover = async ({ cluster, state, excused }: Session): Promise<void> => {
+  const takeover = await readTakeover(state)
+  if (!takeover) return
+  const machines = machinesIn(cluster, takeover).filter(({ name }) => excused?.workers.includes(name))
+  await keepTakeover(state, { ...takeover, machines, objects: [], ended: true })
+}
