@@ -42,6 +42,8 @@ const imagesOf = async (kubernetes: string, { binaries }: Bundle, rootfs: string
   }
   const libraries = `/usr/lib/${(await readdir(join(rootfs, 'usr/lib'))).find((name) => name.endsWith('-linux-gnu'))}`
   const extensions = (await readdir(join(rootfs, libraries, 'xtables'))).map((name) => `${libraries}/xtables/${name}`)
+  // conda-forge's programs need the dynamic loader, although they load no library.
+  const loader = (await debian('/bin/sh')).filter(({ path }) => path.includes('/ld-linux'))
   const multi = '/usr/sbin/xtables-nft-multi'
   const xtables = await realpath(join(rootfs, multi))
   const iptables = ['iptables', 'ip6tables'].flatMap((name) =>
@@ -51,7 +53,7 @@ const imagesOf = async (kubernetes: string, { binaries }: Bundle, rootfs: string
   return [
     ...['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'].map((name) => ({
       reference: `registry.k8s.io/${name}:v${version}`,
-      files: [program(name)],
+      files: [program(name), ...loader],
     })),
     {
       reference: `registry.k8s.io/kube-proxy:v${version}`,
