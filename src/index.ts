@@ -2,7 +2,7 @@ import type { BackupKeys } from './backup/keys.js'
 import { loadClusterFile } from './config/load.js'
 import type { Diagnosis } from './doctor/examine.js'
 import type { DrillSelection } from './drill/plan-drill.js'
-import type { CheckResult } from './model/check.js'
+import { type CheckResult, isJudged } from './model/check.js'
 import type { Cluster, TimingName as PresentTimingName } from './model/cluster.js'
 import type { Event } from './model/event.js'
 import type { Plan } from './model/plan.js'
@@ -91,8 +91,9 @@ export const up = (file: string, options: ChangingOptions = {}): Promise<ApplyRe
 /** Like `up`, on existing hosts. */
 export const apply = (file: string, options: ChangingOptions = {}): Promise<ApplyResult> => verbs.apply(file, forChange(options))
 
-/** Evaluates every claim about a running cluster once: verdict True, False or Unknown, with evidence. */
-export const check = (file: string, options: Options = {}): Promise<CheckResult[]> => verbs.check(file, filled(options))
+/** Evaluates every applicable claim about a running cluster once: verdict True, False or Unknown, with evidence. */
+export const check = (file: string, options: Options = {}): Promise<CheckResult[]> =>
+  verbs.check(file, filled(options)).then((all) => all.filter(isJudged))
 
 /**
  * Finds the mistakes in files and folders with the configuration of any cluster. Changes nothing. Findings do not throw; a path that does

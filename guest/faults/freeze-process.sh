@@ -23,7 +23,7 @@ undo() {
 
 undone() {
   found=
-  for p in $(pids "$program" "$namespace"); do
+  for p in $(program_pids); do
     stat_of "$p" || continue
     [ "$state" != T ] || { echo "$program $p is stopped"; return 1; }
     found="$p runs, state $state"

@@ -42,10 +42,10 @@ stat_of() {
   state=$1 start=${20}
 }
 
-# remember FILE PROGRAM [NAMESPACE]: writes the processes of a program to a file, one per line. Fails if there are none.
+# remember FILE PROGRAM [IDS]: writes these processes of a program, or all of them, to a file, one per line. Fails if there are none.
 remember() {
   : > "$1.new"
-  for p in $(pids "$2" "${3:-}"); do stat_of "$p" && echo "$p $start" >> "$1.new"; done
+  for p in ${3-$(pids "$2")}; do stat_of "$p" && echo "$p $start" >> "$1.new"; done
   [ -s "$1.new" ] || { echo "no process of $2 runs here" >&2; return 1; }
   mv "$1.new" "$1"
 }

@@ -4,8 +4,24 @@
 . ./functions.sh
 : "${program:?}" "${namespace?}" "${unit:?}"
 
+# Other services and the pods of applications may run the same program, for example nginx as an ingress controller.
+is_target() {
+  if [ -z "$namespace" ]; then
+    # A unit without processes has no control group.
+    [ -n "$unit_group" ] && sed 's,$,/,' "/proc/$1/cgroup" 2>/dev/null | grep -qF ":${unit_group%/}/"
+  else
+    # These run as static pods, whose UID is a hash without dashes.
+    case $program in etcd | haproxy | nginx | keepalived) pod_of "$1" && [ "$pod" = "${pod#*-}" ] ;; esac
+  fi
+}
+
+program_pids() {
+  [ -n "$namespace" ] || unit_group=$(systemctl show --property=ControlGroup --value "$unit")
+  for candidate in $(pids "$program" "$namespace"); do ! is_target "$candidate" || echo "$candidate"; done
+}
+
 # Searching the processes takes processor time and delays responses to clients, so the fault starts a moment later.
-find_processes() { remember processes "$program" "$namespace" && sleep 0.3; }
+find_processes() { remember processes "$program" "$(program_pids)" && sleep 0.3; }
 
 processes_ended() {
   [ -s processes ] || { echo 'not started'; return 1; }
@@ -14,7 +30,7 @@ processes_ended() {
     if same "$p" "$at"; then echo "$program $p still runs"; return 1; fi
     ended="$ended${ended:+, }$p"
   done < processes
-  now=$(pids "$program" "$namespace" | head -n 1)
+  now=$(program_pids | head -n 1)
   echo "$program $ended ended; ${now:-none} runs${now:+ now}"
 }
 
@@ -26,7 +42,7 @@ start_again() {
 runs_again() {
   systemctl is-active -q "$unit" || { echo "$unit is $(systemctl is-active "$unit")"; return 1; }
   found=
-  for p in $(pids "$program" "$namespace"); do
+  for p in $(program_pids); do
     stat_of "$p" || continue
     [ "$state" != T ] || { echo "$program $p is stopped"; return 1; }
     { [ -e processes ] && grep -qx "$p $start" processes; } || found=$p

@@ -9,7 +9,12 @@
 umask 077
 owner=$(cat)
 folder=$(dirname "$path")
-mkdir -p "$folder" && exec 9< "$folder" && flock -w 10 9 || exit 1
+# A release may remove the folder while this script waits for it.
+for try in 1 2 3; do
+  # shellcheck disable=SC3013 # POSIX since 2024, and in the sh of Debian and Red Hat before
+  mkdir -p "$folder" && command exec 9< "$folder" && flock -w 10 9 && [ "$folder" -ef /proc/self/fd/9 ] && break
+  [ "$try" != 3 ] || exit 1
+done
 
 holder=$(cat "$path" 2>/dev/null)
 if [ -n "$holder" ] && [ "$holder" != "$owner" ]; then
@@ -24,6 +29,8 @@ if [ -n "$holder" ] && [ "$holder" != "$owner" ]; then
 fi
 if [ "$action" = release ]; then
   rm -f "$path"
+  # Nothing stays on a host that quorate does not manage.
+  [ -e /etc/quorate ] || rmdir "$folder" 2>/dev/null || true
 else
   # On refresh too: a host that was restarted has lost the file.
   echo "$owner" > "$path.new" && mv "$path.new" "$path"

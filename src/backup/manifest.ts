@@ -9,6 +9,8 @@ export interface Manifest {
   at: string
   /** `lab` = machines created on this computer. `hosts` = existing hosts. */
   place: 'lab' | 'hosts'
+  /** quorate only observed the cluster. The backup has the files of its machines, and no cluster file. */
+  observed?: true
   versions: { quorate: string; kubernetes: string; etcd: string }
   etcd: {
     /** The snapshot contains all changes up to this revision, and possibly later ones. */
@@ -35,6 +37,9 @@ export const leavesName = 'certificates.json'
 export const authoritiesDir = 'authorities/'
 /** Files of the control planes, by the flag of the API server that names them. */
 export const flagsDir = 'flags/'
+
+/** In the backup of an observed cluster: a tar archive of each machine. */
+export const machinesDir = 'machines/'
 
 export const backupEnding = '.tar.gz.age'
 /** `20261217T101502Z` */

@@ -7,7 +7,10 @@ import { type Manifest, manifestName, snapshotName } from './manifest.js'
 
 const secretMode = 0o600
 
-async function* archive(manifest: Manifest, texts: Readonly<Record<string, string>>, snapshotPath: string): AsyncGenerator<Buffer> {
+/** All files of a backup except the manifest and the snapshot, by name. */
+export type Contents = Readonly<Record<string, string | Buffer>>
+
+async function* archive(manifest: Manifest, texts: Contents, snapshotPath: string): AsyncGenerator<Buffer> {
   for (const [name, text] of Object.entries({ [manifestName]: JSON.stringify(manifest, undefined, 2), ...texts })) {
     const bytes = Buffer.from(text)
     yield Buffer.concat([tarHeader(name, bytes.length, secretMode, '0'), bytes, tarPadding(bytes.length)])
@@ -21,7 +24,7 @@ async function* archive(manifest: Manifest, texts: Readonly<Record<string, strin
 /** Creates a backup: a tar archive with the manifest first and the snapshot last, compressed and encrypted. */
 export const pack = async (
   manifest: Manifest,
-  texts: Readonly<Record<string, string>>,
+  texts: Contents,
   snapshotPath: string,
   encrypter: Encrypter,
 ): Promise<AsyncIterable<Uint8Array>> => encrypt(compress(archive(manifest, texts, snapshotPath)), await encrypter())

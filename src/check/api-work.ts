@@ -2,6 +2,7 @@ import type { ProblemName } from '../model/problem-codes.js'
 import type { Live } from '../observe/live.js'
 import type { Part } from '../observe/parts.js'
 import { broken, type Claim, defineClaim, held, unseen } from './claim.js'
+import { withOwnFiles } from './requirements.js'
 
 const most = 3
 
@@ -37,13 +38,16 @@ export const apiWorkClaims: readonly Claim[] = [
     (live) => live.missingPermissions,
     'controller-not-permitted',
   ),
-  nothingFound(
-    'cluster/objects',
-    'all objects that quorate has created exist',
-    'objects',
-    (live) => live.deletedObjects,
-    'objects-deleted',
-  ),
+  {
+    ...nothingFound(
+      'cluster/objects',
+      'all objects that quorate has created exist',
+      'objects',
+      (live) => live.deletedObjects,
+      'objects-deleted',
+    ),
+    requires: [withOwnFiles],
+  },
   {
     ...nothingFound('cluster/addons', 'the add-ons are ready', 'addons', (live) => live.unreadyAddons, 'addon-down'),
     applies: ({ addons }) => addons !== undefined,

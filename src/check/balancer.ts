@@ -2,6 +2,7 @@ import { apiServerCount, type Cluster, type MachineSpec } from '../model/cluster
 import type { BalancerFacts, Observed } from '../model/observed.js'
 import { apiEndpoints, proxyPlace } from '../render/endpoint.js'
 import { broken, type Claim, defineClaim, type Finding, fine, judgeAll, listed, notSeen, wrong } from './claim.js'
+import { withBackendStates, withBalancerLogins, withOwnConfiguration } from './requirements.js'
 
 const proxies = (cluster: Cluster): MachineSpec[] => cluster.machines.filter((m) => proxyPlace(cluster, m) !== undefined)
 const hasProxy = (cluster: Cluster): boolean => proxies(cluster).length > 0
@@ -20,6 +21,7 @@ const running = defineClaim({
   claim: 'the proxy runs on every balancer',
   needs: ['balancers'],
   applies: hasProxy,
+  requires: [withBalancerLogins],
   judge: (cluster, observed) =>
     judgeAll(
       perProxy(cluster, observed, (one) => (one.running ? fine(one.machine) : wrong(one.machine, one.error ?? 'the proxy does not run'))),
@@ -34,6 +36,7 @@ const backends = defineClaim({
   needs: ['balancers'],
   after: ['control-plane/ready', 'hosted/reached', 'balancer/running'],
   applies: reportsBackends,
+  requires: [withBalancerLogins, withBackendStates],
   judge: (cluster, observed) => {
     const wanted = cluster.hosted?.service.type === 'LoadBalancer' ? 1 : apiServerCount(cluster)
     // A server that is down gets no traffic. It is no failure if the cluster does not count on it.
@@ -58,9 +61,14 @@ const backends = defineClaim({
         )
       if (checked.length === 0) return notSeen(one.machine, 'haproxy reports no backends')
       const up = new Set(checked.map((b) => b.server)).size - down.length
-      return up < wanted ? wrong(one.machine, `uses ${up} API servers, the file has ${wanted}`) : fine(one.machine)
+      // A server that the proxy does not know is a finding of `doctor`.
+      return up < wanted && !cluster.observed ? wrong(one.machine, `uses ${up} API servers, the file has ${wanted}`) : fine(one.machine)
     })
-    return judgeAll(findings, 'balancer-backend-down', (all) => `${wanted} of ${wanted} up on ${listed(all.map((one) => one.name))}`)
+    return judgeAll(
+      findings,
+      'balancer-backend-down',
+      (all) => `${cluster.observed ? 'all' : `${wanted} of ${wanted}`} up on ${listed(all.map((one) => one.name))}`,
+    )
   },
 })
 
@@ -72,6 +80,7 @@ const sameConfig = defineClaim({
   // A change keeps an edit. Any other difference ends with the steps that write the files.
   userRepairs: () => true,
   applies: (cluster) => proxies(cluster).length > 1,
+  requires: [withOwnConfiguration],
   judge: (cluster, observed) => {
     const findings = perProxy(cluster, observed, (one) =>
       one.configSum ? fine(one.machine) : notSeen(one.machine, 'its configuration was not read'),

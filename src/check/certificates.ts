@@ -51,7 +51,9 @@ const names = defineClaim({
   steady: true,
   judge: (cluster, _observed, live) => {
     if (!live.certificates) return unseen('no certificate was read')
-    const wanted = [...new Set([...entryAddresses(cluster), ...endpointNames(cluster)])]
+    const { name: endpointName } = cluster.endpoint
+    // If kubeadm's endpoint is a name, the certificates lack the address behind it.
+    const wanted = cluster.observed && endpointName ? [endpointName] : [...new Set([...entryAddresses(cluster), ...endpointNames(cluster)])]
     const findings = serversOf(cluster, live).map(({ name, address }): Finding => {
       const seen = live.certificates?.find((one) => one.machine === name)
       if (!seen) return notSeen(name, 'showed no certificate')
@@ -73,7 +75,9 @@ const filesLast = (draft: Pick<Claim, 'id' | 'claim'>, areAuthorities: boolean, 
     judge: (cluster, observed, { certificateFiles = [] }) => {
       const nowMs = Date.parse(observed.at)
       const findings = nodes(cluster).map(({ name }): Finding => {
-        const own = certificateFiles.filter((one) => one.machine === name && one.isAuthority === areAuthorities)
+        // With kubeadm's defaults, kubelet signs this certificate itself and never renews it, and nobody verifies it.
+        const isUsed = (path: string): boolean => !cluster.observed || !path.endsWith('/kubelet.crt')
+        const own = certificateFiles.filter((one) => one.machine === name && one.isAuthority === areAuthorities && isUsed(one.path))
         const [first] = own.sort((a, b) => a.notAfterMs - b.notAfterMs)
         if (!first || !Number.isFinite(first.notAfterMs - nowMs)) return notSeen(name, 'showed no certificate')
         const leftMs = first.notAfterMs - nowMs

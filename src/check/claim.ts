@@ -1,6 +1,7 @@
 import { reasonOf } from '../base/reason.js'
 import type { CheckResult } from '../model/check.js'
 import type { Cluster } from '../model/cluster.js'
+import { type Condition, hasLogin, withLogins } from '../model/condition.js'
 import type { Observed } from '../model/observed.js'
 import { type Problem, problem } from '../model/problem.js'
 import type { ProblemName } from '../model/problem-codes.js'
@@ -39,7 +40,10 @@ export interface Claim {
   advice: boolean
   /** Whether only the user can repair a failure. A change does not wait for it if it existed before. */
   userRepairs(cluster: Cluster): boolean
+  /** Whether the cluster has the component at all. Otherwise the claim is not mentioned. */
   applies(cluster: Cluster): boolean
+  /** What its test needs. Without that, it is shown as not applicable. */
+  requires: readonly Condition[]
   evaluate(cluster: Cluster, observed: Observed, live?: Live): CheckResult
 }
 
@@ -53,6 +57,7 @@ interface Draft {
   advice?: boolean
   userRepairs?: (cluster: Cluster) => boolean
   applies?: (cluster: Cluster) => boolean
+  requires?: readonly Condition[]
   judge: (cluster: Cluster, observed: Observed, live: Live) => Judgement
 }
 
@@ -120,6 +125,18 @@ const judgeInService = (draft: Draft, cluster: Cluster, observed: Observed, live
   return withNote(draft.judge({ ...cluster, machines }, observed, live), `fenced, and not checked: ${listed(fenced)}`)
 }
 
+/** Parts that commands on the machines collect. */
+const overSsh: readonly Part[] = ['machines', 'etcd-disks', 'balancers', 'certificate-files', 'node-services']
+
+const judgeWithLogins = (draft: Draft, cluster: Cluster, observed: Observed, live: Live): Judgement => {
+  const closed = cluster.machines.flatMap(({ name }) => (hasLogin(cluster, name) ? [] : [name]))
+  if (closed.length === 0 || !draft.needs.some((part) => overSsh.includes(part))) return judgeInService(draft, cluster, observed, live)
+  return withNote(
+    judgeInService(draft, withLogins(cluster), observed, live),
+    `no login, and checked only through the API: ${listed(closed)}`,
+  )
+}
+
 /** Creates a claim. If `judge` throws because of unexpected facts, the claim is Unknown and the check continues. */
 export const defineClaim = (draft: Draft): Claim => ({
   id: draft.id,
@@ -131,11 +148,12 @@ export const defineClaim = (draft: Draft): Claim => ({
   advice: draft.advice ?? false,
   userRepairs: draft.userRepairs ?? (() => false),
   applies: draft.applies ?? (() => true),
+  requires: draft.requires ?? [],
   evaluate: (cluster, observed, live = {}) => {
     const blind = draft.needs.map((part) => observed.unseen?.[part]).find((reason) => reason !== undefined)
     if (blind !== undefined) return resultOf(draft, unseen(blind))
     try {
-      return resultOf(draft, judgeInService(draft, cluster, observed, live))
+      return resultOf(draft, judgeWithLogins(draft, cluster, observed, live))
     } catch (error) {
       return resultOf(draft, unseen(`the facts could not be read: ${reasonOf(error)}`))
     }

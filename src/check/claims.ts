@@ -1,4 +1,6 @@
+import type { NotApplicable } from '../model/check.js'
 import type { Cluster } from '../model/cluster.js'
+import { lackOf } from '../model/condition.js'
 import { apiWorkClaims } from './api-work.js'
 import { backupClaims } from './backups.js'
 import { balancerClaims } from './balancer.js'
@@ -41,7 +43,14 @@ export const claims: readonly Claim[] = [
   ...backupClaims,
 ]
 
-export const claimsOf = (cluster: Cluster): Claim[] => claims.filter((one) => one.applies(cluster))
+export const claimsOf = (cluster: Cluster): Claim[] => claims.filter((one) => one.applies(cluster) && !lackOf(one.requires, cluster))
+
+/** The claims about components of this cluster whose test lacks something. Only an observed cluster has any. */
+export const notApplicableTo = (cluster: Cluster): NotApplicable[] =>
+  claims.flatMap(({ id, claim, applies, requires }) => {
+    const evidence = applies(cluster) ? lackOf(requires, cluster) : undefined
+    return evidence ? [{ id, claim, verdict: 'NotApplicable', evidence }] : []
+  })
 
 /** The claims that must hold before a cluster counts as up. */
 export const necessaryClaimsOf = (cluster: Cluster): Claim[] => claimsOf(cluster).filter((one) => !one.advice)

@@ -1,6 +1,7 @@
 import { type Cluster, controlPlanes } from '../model/cluster.js'
 import { reasonNotReady } from '../observe/api-facts.js'
 import { type Claim, defineClaim, fine, judgeAll, listed, notSeen, stateOf, wrong } from './claim.js'
+import { withClusterFile } from './requirements.js'
 
 /** Hosted control planes have their own claims. */
 const onMachines = (cluster: Cluster): boolean => cluster.hosted === undefined
@@ -27,6 +28,7 @@ const versions = defineClaim({
   after: ['control-plane/ready'],
   steady: true,
   applies: onMachines,
+  requires: [withClusterFile],
   judge: (cluster, observed) => {
     const findings = controlPlanes(cluster).map(({ name }) => {
       const version = observed.apiServers.find((one) => one.machine === name)?.version

@@ -4,6 +4,7 @@ import type { PodFacts } from '../model/observed.js'
 import { dnsReplicasOf, dnsTolerations } from '../render/coredns.js'
 import { broken, type Claim, defineClaim, held, listed, unseen, withNote } from './claim.js'
 import { replicasOf } from './replicas.js'
+import { withOwnConfiguration } from './requirements.js'
 
 /** CoreDNS uses the label of its predecessor kube-dns. */
 const dnsLabels: Readonly<Record<string, string>> = { 'k8s-app': 'kube-dns' }
@@ -22,7 +23,7 @@ const replicas = defineClaim({
     if (observed.pods.length === 0) return unseen('no pod was seen')
     if (dnsScale === 0) return broken('coredns-replicas-missing', 'the Deployment coredns is scaled to 0')
     // Replicas beyond those of the file are the business of the owner or an autoscaler.
-    const declared = Math.min(dnsReplicasOf(cluster), dnsScale ?? Number.POSITIVE_INFINITY)
+    const declared = Math.min(cluster.observed ? (dnsScale ?? 1) : dnsReplicasOf(cluster), dnsScale ?? Number.POSITIVE_INFINITY)
     const tolerated = ['CriticalAddonsOnly', 'node-role.kubernetes.io/control-plane', ...dnsTolerations(cluster).map(({ key }) => key)]
     const deployed = { pods: observed.pods.filter(isCoreDns), declared, places: nodes(cluster), tolerated }
     const { wanted, ready, machines, isSpread, late } = replicasOf(cluster, observed, deployed)
@@ -31,7 +32,8 @@ const replicas = defineClaim({
       const where = [...new Set(late.flatMap((pod) => pod.node ?? []))]
       return broken('coredns-replicas-missing', `${ready} of ${wanted} ready${why}`, where[0] ? { machine: where[0], machines: where } : {})
     }
-    if (!isSpread)
+    // kubeadm leaves both replicas on the first node. That is a finding of `doctor`, and no failure.
+    if (!isSpread && !cluster.observed)
       return broken('coredns-replicas-missing', `all replicas run on ${listed(machines)}`, machines[0] ? { machine: machines[0] } : {})
     const isAlone = machines.length === 1 && nodes(cluster).length > 1 && dnsReplicasOf(cluster) > 1
     return withNote(held(`${ready} on ${listed(machines)}`), isAlone ? `CoreDNS runs only on ${listed(machines)}` : undefined)
@@ -44,6 +46,7 @@ const budget = defineClaim({
   needs: ['budgets'],
   steady: true,
   applies: (cluster) => hasCoredns(cluster) && dnsReplicasOf(cluster) > 1,
+  requires: [withOwnConfiguration],
   judge: (_cluster, _observed, live) => {
     if (!live.budgets) return unseen('the budgets were not read')
     const match = live.budgets.find((one) => {

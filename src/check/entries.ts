@@ -1,6 +1,7 @@
 import { type Cluster, controlPlanes, nodes } from '../model/cluster.js'
 import { apiAddressesOfPods } from '../render/endpoint.js'
 import { type Claim, defineClaim, type Finding, fine, judgeAll, listed, notSeen, unseen, wrong } from './claim.js'
+import { withClusterFile, withOwnConfiguration } from './requirements.js'
 
 /** The user operates the balancer, or each node has its own. With a virtual IP, the balancers are checked instead. */
 const ownWays = (cluster: Cluster): boolean => cluster.balancer === 'external' || cluster.balancer === 'node-local'
@@ -11,6 +12,7 @@ const everyTime = defineClaim({
   needs: ['entries'],
   after: ['control-plane/ready', 'hosted/reached'],
   applies: ownWays,
+  requires: [withOwnConfiguration],
   judge: (cluster, _observed, { entries }) => {
     if (!entries) return unseen('the nodes were not queried')
     const findings = nodes(cluster).map(({ name, roles }): Finding => {
@@ -37,6 +39,7 @@ const everyServer = defineClaim({
   needs: ['entries'],
   after: ['control-plane/ready', 'endpoint/from-nodes'],
   applies: (cluster) => cluster.balancer === 'external',
+  requires: [withClusterFile],
   judge: (cluster, _observed, { entries }) => {
     if (!entries) return unseen('the nodes were not queried')
     const asked = entries.filter((one) => one.tries > one.failed)
@@ -61,8 +64,10 @@ const fromPods = defineClaim({
   judge: (cluster, _observed, live) => {
     const seen = live.apiAddresses
     if (!seen) return unseen('the Service was not read')
-    const wanted = apiAddressesOfPods(cluster)
     const planes = controlPlanes(cluster)
+    // With kubeadm, each API server adds the address that it advertises. That can be the endpoint.
+    const advertised = seen.length > 0 && seen.every((one) => one === cluster.endpoint.address) ? seen : planes.map((m) => m.address)
+    const wanted = cluster.observed ? advertised : apiAddressesOfPods(cluster)
     const machineOf = (address: string): string =>
       (planes.find((m) => m.address === address) ?? planes[0] ?? cluster.hosted?.host)?.name ?? address
     const findings = [

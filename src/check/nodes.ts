@@ -3,6 +3,7 @@ import { type Cluster, type MachineSpec, nodes } from '../model/cluster.js'
 import { hasCloud, hasKubeProxy, uninitializedTaint } from '../model/node.js'
 import type { NodeFacts, Observed } from '../model/observed.js'
 import { type Claim, defineClaim, type Finding, fine, judgeAll, listed, notSeen, withNote, wrong } from './claim.js'
+import { withClusterFile } from './requirements.js'
 
 const perNode = (
   machines: readonly MachineSpec[],
@@ -67,6 +68,7 @@ const zones = defineClaim({
   needs: ['nodes'],
   steady: true,
   applies: (cluster) => zoned(cluster).length > 0,
+  requires: [withClusterFile],
   judge: (cluster, observed) =>
     judgeAll(
       perNode(zoned(cluster), observed, (one, { zone = '' }) =>
@@ -100,6 +102,7 @@ const versions = defineClaim({
   needs: ['nodes', 'pods'],
   after: ['nodes/ready'],
   steady: true,
+  requires: [withClusterFile],
   judge: (cluster, observed) => {
     const { kubernetesVersion: wanted } = cluster
     const proxies = observed.pods.filter((pod) => pod.namespace === 'kube-system' && pod.labels['k8s-app'] === 'kube-proxy')

@@ -1,6 +1,7 @@
 import type { Cluster } from '../model/cluster.js'
 import type { Live } from '../observe/live.js'
 import { type Claim, defineClaim, type Finding, fine, judgeAll, notSeen, wrong } from './claim.js'
+import { withOwnFiles } from './requirements.js'
 
 const findingsOf = (cluster: Cluster, { startup = [] }: Live, kind: 'boot' | 'stale'): Finding[] =>
   cluster.machines.map(({ name }) => {
@@ -15,6 +16,7 @@ const startup = defineClaim({
   claim: 'every machine has the units, files and images that it needs after a reboot',
   needs: ['startup'],
   advice: true,
+  requires: [withOwnFiles],
   judge: (cluster, _observed, live) =>
     judgeAll(findingsOf(cluster, live, 'boot'), 'machine-would-not-start', (all) => `on ${all.length} machines`),
 })
@@ -24,6 +26,7 @@ const current = defineClaim({
   claim: 'the programs of every machine run what their files say',
   needs: ['startup', 'machines'],
   advice: true,
+  requires: [withOwnFiles],
   judge: (cluster, observed, live) => {
     const findings = findingsOf(cluster, live, 'stale').map((finding) => {
       const { outdated = [] } = observed.machines.find(({ machine }) => machine === finding.name) ?? {}

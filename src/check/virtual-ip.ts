@@ -1,6 +1,7 @@
 import { balancers, type Cluster, entryAddresses, hasOnlyName, hasVirtualIp } from '../model/cluster.js'
 import type { Observed } from '../model/observed.js'
 import { broken, type Claim, defineClaim, fine, held, type Judgement, judgeAll, listed, notSeen, unseen, wrong } from './claim.js'
+import { withBalancerLogins } from './requirements.js'
 
 const judgeHolders = (cluster: Cluster, observed: Observed, address: string, holders: readonly string[]): Judgement => {
   const known = balancers(cluster).map((m) => m.name)
@@ -24,6 +25,7 @@ const oneHolder = defineClaim({
   claim: 'exactly one machine holds the virtual IP, and it is a balancer',
   needs: ['balancers'],
   applies: hasVirtualIp,
+  requires: [withBalancerLogins],
   judge: (cluster, observed) => judgeHolders(cluster, observed, cluster.endpoint.address, observed.virtualIpHolders),
 })
 
@@ -50,6 +52,7 @@ const standby = defineClaim({
   claim: 'every balancer has or can take over the virtual IP',
   needs: ['balancers'],
   applies: hasVirtualIp,
+  requires: [withBalancerLogins],
   judge: (cluster, observed) => {
     const findings = balancers(cluster).map(({ name }) => {
       const { reachable, standby } = observed.balancers.find((one) => one.machine === name) ?? {}

@@ -7,6 +7,7 @@ import { isProbe, probedMachines } from '../observe/probes.js'
 import { isTimeout } from '../observe/restrictions.js'
 import { type Claim, defineClaim, fine, held, judgeAll, listed, notSeen, unseen, withNote, wrong } from './claim.js'
 import { isActive } from './replicas.js'
+import { withTestPods } from './requirements.js'
 
 const controlPlaneTaint = 'node-role.kubernetes.io/control-plane'
 
@@ -29,6 +30,7 @@ const ready = defineClaim({
   id: 'workload/ready',
   claim: 'a test pod is ready on every worker',
   needs: ['pods', 'nodes'],
+  requires: [withTestPods],
   judge: (cluster, observed, live) => {
     if (observed.pods.length === 0) return unseen('no pod was seen')
     const pods = observed.pods.filter(isProbe)
@@ -59,6 +61,7 @@ const reaches = (
     // Before DNS works, this check cannot succeed, and the resolver of the probe would block for 5 s.
     after: ['workload/ready', 'dns/replicas'],
     ...(applies ? { applies } : {}),
+    requires: [withTestPods],
     judge: (cluster, observed, live) => {
       const { probes, testPolicy } = live
       if (!probes) return unseen('the probe pods were not queried')

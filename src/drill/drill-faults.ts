@@ -26,6 +26,10 @@ interface FaultsOptions extends DrillOptions {
   accepted: ReadonlySet<string>
 }
 
+/** On hosts, no fault runs that depends on a failed check. So the drill need not wait for such a check after each fault. */
+const excusedOf = ({ computer }: DrillEnvironment, { accepted }: Pick<FaultsOptions, 'accepted'>): ReadonlySet<string> =>
+  computer.lab ? new Set() : accepted
+
 /** Drills the planned faults in sequence, each in a healthy cluster. If it ends early, returns the reason. */
 export const drillFaults = async (
   environment: DrillEnvironment,
@@ -86,7 +90,7 @@ const drillFault = async (
   spec: FaultSpec,
   planned: PlannedFault,
   { id, of, random, applications }: { id: string; of: number; random: () => number; applications: ApplicationFacts[] },
-  { directory, emit, signal, baselineMs = defaultBaselineMs }: DrillOptions,
+  { directory, emit, signal, baselineMs = defaultBaselineMs, accepted }: FaultsOptions,
 ): Promise<FaultRecord> => {
   const startedMs = monotonicMs()
   const { measurement } = recording
@@ -99,6 +103,7 @@ const drillFault = async (
   const one = new FaultRun(environment, measurement, spec, planned, machines, recorder, {
     applications,
     baselineMs,
+    excused: excusedOf(environment, { accepted }),
     signal,
     random,
     onPhase: (phase) => emit({ type: 'drill.fault.phase', n, fault: planned.id, phase }),
@@ -160,7 +165,7 @@ const requireRecovered = async (
   options: FaultsOptions,
 ): Promise<ProblemError | undefined> => {
   // Throws only after an abort.
-  const waited = await environment.waitForClaims(repairedWithinMs, options.signal).catch(() => undefined)
+  const waited = await environment.waitForClaims(repairedWithinMs, options.signal, excusedOf(environment, options)).catch(() => undefined)
   return failureOf(environment, after, waited?.results ?? [], options)
 }
 

@@ -1,13 +1,16 @@
 import { monotonicMs } from '../base/clock.js'
 import type { FaultSpec } from '../faults/fault.js'
+import type { HostsNow } from '../faults/on-hosts.js'
 import { componentsOf } from '../faults/what-is-lost.js'
 import { createRun } from '../history/store.js'
+import type { CheckResult } from '../model/check.js'
 import { topologyOf } from '../model/cluster.js'
 import { describe } from '../model/codes.js'
 import type { Emit } from '../model/event.js'
 import type { Problem } from '../model/problem.js'
 import { answerWithinMs } from '../probes/application/applications.js'
 import type { DrillReport } from '../report/drill-report.js'
+import { leftOutLines } from '../report/left-out.js'
 import { drillFaults, repairedWithinMs } from './drill-faults.js'
 import type { DrillEnvironment } from './environment.js'
 import { requireHealthy, revertOpen } from './guard.js'
@@ -47,10 +50,10 @@ export interface DrillResult extends JudgedRun {
 /** Time for claims to become true before a drill. Longer if faults of an earlier drill were reverted. */
 const healthyWithinMs = 15_000
 
-const headOf = (environment: DrillEnvironment, plan: DrillPlan, { quorate, seed, command }: DrillOptions): DrillHead => {
+const headOf = (environment: DrillEnvironment, plan: DrillPlan, now: HostsNow, { quorate, seed, command }: DrillOptions): DrillHead => {
   const { cluster, computer, timing } = environment
   const planned = plan.steps.map((one) => one.planned)
-  const all = planDrill(cluster, computer.lab, {}, environment.predict, environment.kernels).steps.map((one) => one.planned)
+  const all = planDrill(cluster, computer.lab, {}, environment.predict, environment.kernels, now).steps.map((one) => one.planned)
   const others = all.filter(({ id, zone }) => !planned.some((one) => one.id === id && one.zone === zone))
   return {
     v: 1,
@@ -59,7 +62,7 @@ const headOf = (environment: DrillEnvironment, plan: DrillPlan, { quorate, seed,
     startedAt: new Date().toISOString(),
     state: 'open',
     seed,
-    about: aboutOf(cluster, topologyOf(cluster)),
+    about: { ...aboutOf(cluster, topologyOf(cluster)), ...(cluster.observed ? { observed: true } : {}) },
     timing,
     computer,
     planned,
@@ -78,17 +81,23 @@ const headOf = (environment: DrillEnvironment, plan: DrillPlan, { quorate, seed,
 export const runDrill = async (environment: DrillEnvironment, options: DrillOptions): Promise<DrillResult> => {
   const { directory, emit, signal } = options
   const { cluster } = environment
-  const plan = planDrill(cluster, environment.computer.lab, options.select, environment.predict, environment.kernels)
-  emit({ type: 'steps.planned', steps: plan.steps.length })
+  const { lab } = environment.computer
+  const announced = planDrill(cluster, lab, options.select, environment.predict)
   const startedMs = monotonicMs()
-  const accepted = await makeReady(environment, options)
+  const failing = await makeReady(environment, options)
+  const accepted = new Set(failing.map(({ id }) => id))
+  const now = { ...(await environment.hostsNow?.()), failing }
+  const plan = planDrill(cluster, lab, options.select, environment.predict, environment.kernels, now)
+  emit({ type: 'steps.planned', steps: plan.steps.length })
+  for (const text of leftOutLines(plan.leftOut.filter(({ id }) => !announced.leftOut.some((known) => known.id === id))))
+    emit({ type: 'note', level: 'warning', text: `left out: ${text}` })
   const recording = await startRecording(environment, emit, signal)
   let head: DrillHead
   let problem: Problem | undefined
   try {
     const { load, applications } = recording.measurement
     const probed = await applications?.requireReady('before the first fault', answerWithinMs, signal)
-    head = { ...headOf(environment, plan, options), load, ...(probed ? { applications: probed } : {}) }
+    head = { ...headOf(environment, plan, now, options), load, ...(probed ? { applications: probed } : {}) }
     await createRun(directory, head)
     problem = await drillFaults(environment, recording, plan, { ...options, accepted })
   } finally {
@@ -112,11 +121,11 @@ export const runDrill = async (environment: DrillEnvironment, options: DrillOpti
  * Reverts and reports faults that an earlier drill left open, then checks every claim. Returns the claims that do not hold and that `force`
  * accepted.
  */
-const makeReady = async (environment: DrillEnvironment, { emit, force = false, signal }: DrillOptions): Promise<ReadonlySet<string>> => {
+const makeReady = async (environment: DrillEnvironment, { emit, force = false, signal }: DrillOptions): Promise<CheckResult[]> => {
   const { found } = await revertOpen(environment, 'an earlier drill', emit)
   const { results } = await environment.waitForClaims(found > 0 ? repairedWithinMs : healthyWithinMs, signal)
   const open = requireHealthy(results, environment.cluster.name, force)
   for (const one of open)
     emit({ type: 'note', level: 'warning', text: `drill started although this check fails: ${one.claim} (${one.evidence})` })
-  return new Set(open.map((one) => one.id))
+  return open
 }

@@ -1,4 +1,5 @@
 import type { FaultSpec } from '../faults/fault.js'
+import type { HostsNow } from '../faults/on-hosts.js'
 import type { Kernels } from '../faults/table.js'
 import type { MemberHash } from '../history/types.js'
 import type { CheckResult } from '../model/check.js'
@@ -18,6 +19,8 @@ export interface DrillEnvironment {
   timing: Timing
   computer: ComputerFacts
   kernels: Kernels
+  /** Observes hosts for the choice of faults. Absent in a lab. */
+  hostsNow?(): Promise<HostsNow>
   /** How long this computer was suspended so far. */
   suspendedMs(): number
   /** Machines that may hold the virtual IP. */
@@ -29,7 +32,8 @@ export interface DrillEnvironment {
   predict(spec: FaultSpec): { headline: Prediction; budgets: Record<string, number | null> }
   /** Evaluates all claims once, or only the named ones. */
   check(only?: readonly string[]): Promise<CheckResult[]>
-  waitForClaims(deadlineMs: number, signal: AbortSignal): Promise<{ ok: boolean; results: CheckResult[] }>
+  /** Does not wait for the claims in `excused`. */
+  waitForClaims(deadlineMs: number, signal: AbortSignal, excused?: ReadonlySet<string>): Promise<{ ok: boolean; results: CheckResult[] }>
   /** Sources that can list the stored keys under a prefix after a fault. */
   finalSources(prefix: string): FinalSource[]
   /** Hashes of the stores of all etcd members at the same revision. Empty if they could not be compared. */

@@ -5,7 +5,7 @@ import type { Series } from '../probes/samples.js'
 import { applicationLane, intervalLane, ownerLanes, ownership, probeLane, timelineOf } from '../probes/timeline.js'
 import { judgeApplication } from '../report/application-verdict.js'
 import type { FaultReport, FaultTimes, ProbeResult, Reason, Timeline } from '../report/drill-report.js'
-import { judgeFault, type Unjudged } from '../report/verdict.js'
+import { headlineOf, judgeFault, type Unjudged } from '../report/verdict.js'
 import { type FaultRecord, notDrilled, readFaultRecord, readSamples } from './record.js'
 
 const phasesOf = ({ plannedMs, armedMs, brokenMs, healedMs, toMs }: FaultRecord['moments']): Phases | undefined =>
@@ -63,12 +63,15 @@ export const judgeRecorded = async ({ directory }: Pick<RecordedFault, 'director
   const toMs = Math.max(phases?.toMs ?? moments.plannedMs, moments.redundancyBackMs ?? 0)
   const fromMs = phases?.fromMs ?? moments.plannedMs
   const held = record.mayHold.length > 0 && phases ? ownership(record.owners, phases.brokenMs, phases.toMs) : undefined
+  const measured = phases ? measuredOf(record, series, phases) : []
+  const hasOutage = (headlineOf({ predicted: planned.predicted, measured })?.failed ?? 0) > 0
   const unjudged: Omit<FaultReport, 'verdict' | 'reasons'> = {
     ...notDrilled(planned, 'not reached'),
     victim: { role: planned.role, machines: record.victims },
     domains: record.domains,
     ...(record.apiExpected ? { apiExpected: record.apiExpected } : {}),
-    measured: phases ? measuredOf(record, series, phases) : [],
+    measured,
+    ...(hasOutage && planned.findings ? { explainedBy: planned.findings } : {}),
     times: timesOf(record),
     effectProof: record.effectProof,
     undoProof: record.undoProof,

@@ -1,9 +1,12 @@
 import type { FaultSpec } from '../faults/fault.js'
+import type { HostsNow } from '../faults/on-hosts.js'
 import { chooseFaults, type Kernels, type Selection } from '../faults/table.js'
 import { zonesOf } from '../faults/victims.js'
 import type { Cluster } from '../model/cluster.js'
 import { ProblemError, problemError } from '../model/problem.js'
+import type { Prediction } from '../report/drill-report.js'
 import type { DrillEnvironment } from './environment.js'
+import { findingsFor } from './predict-observed.js'
 import type { PlannedFault } from './record.js'
 
 export interface DrillSelection extends Selection {
@@ -18,6 +21,23 @@ export interface DrillPlan {
   leftOut: { id: string; title: string; because: string }[]
 }
 
+/** kubelet's default delays the restart of a container by up to five minutes. */
+const backOffMs = 360_000
+/** A request that hangs counts as failed only after two seconds. */
+const beyondSeriousMs = 5000
+
+/** Times for a cluster with default settings. An outage without an end is kept long enough to show that it is serious. */
+const withPatience = (spec: FaultSpec, { worstMs, seriousMs = 0 }: Prediction): FaultSpec => {
+  if (spec.control === 'must-hold') return spec
+  const holdMs = worstMs === null && !spec.control ? Math.max(spec.holdMs, seriousMs + beyondSeriousMs) : spec.holdMs
+  return { ...spec, holdMs, expects: { ...spec.expects, redundancyMs: backOffMs } }
+}
+
+const explanationsOf = (spec: FaultSpec, cluster: Cluster): Pick<PlannedFault, 'findings'> => {
+  const findings = findingsFor(spec, cluster).map(({ faults: _, outageMs: __, ...finding }) => finding)
+  return findings.length > 0 ? { findings } : {}
+}
+
 /**
  * Lists the faults in their order: first the quiet control, then the table, with zone faults once for each zone, and at the end the control
  * that must fail. Repetitions run in rounds, so an interrupted drill has covered all faults equally often. Throws unknown-fault or
@@ -29,12 +49,17 @@ export const planDrill = (
   selection: DrillSelection,
   predict: DrillEnvironment['predict'],
   kernels: Kernels = {},
+  now: HostsNow = {},
 ): DrillPlan => {
   const { repeat = 1, zone } = selection
   const zones = zonesOf(cluster)
   if (zone !== undefined && !zones.includes(zone))
     throw problemError('unknown-zone', { cluster: cluster.name, zone, known: zones.join(', ') || 'none' })
-  const { faults, leftOut, problems } = chooseFaults(cluster, lab, selection, kernels)
+  const lasting = (spec: FaultSpec): string | undefined => {
+    const { worstMs, formula } = predict(spec).headline
+    return worstMs === null ? `the outage would last until the revert (${formula})` : undefined
+  }
+  const { faults, leftOut, problems } = chooseFaults(cluster, lab, selection, kernels, { ...now, lasting })
   if (problems.length > 0) throw new AggregateError(problems.map((one) => new ProblemError(one)))
   const round = (of: readonly FaultSpec[], n: number) =>
     of.flatMap((spec) =>
@@ -49,7 +74,7 @@ export const planDrill = (
   ]
   return {
     steps: order.map(({ spec, where, repeat: n }, i) => ({
-      spec,
+      spec: cluster.observed ? withPatience(spec, predict(spec).headline) : spec,
       planned: {
         n: i + 1,
         id: spec.id,
@@ -59,6 +84,7 @@ export const planDrill = (
         role: where === undefined ? spec.victim : `zone ${where}`,
         ...(where === undefined ? {} : { zone: where }),
         predicted: predict(spec).headline,
+        ...explanationsOf(spec, cluster),
         repeat: n,
       },
     })),

@@ -22,11 +22,13 @@ import {
   vrrpKilledMs,
 } from '../config/outage/virtual-ip.js'
 import { timingOf } from '../config/timing.js'
+import { seriousOutageMs } from '../doctor/finding.js'
 import type { FaultSpec, PredictionKey } from '../faults/fault.js'
 import { proxyOf } from '../faults/what-is-lost.js'
 import { apiServerCount, balancers, type Cluster, hasVirtualIp, podsUseBalancer, topologyOf, workers } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
 import type { Prediction } from '../report/drill-report.js'
+import { observedSpan } from './predict-observed.js'
 
 /**
  * Boot of the machines, connection of the members, and start of the API servers: the part that does not depend on the timing profile.
@@ -148,6 +150,8 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
         : nothing('the API is gone until the revert; running pods and the rules for Services do not need it')
     case 'overload':
       return unbounded('answers may be late until the revert, but connections must be accepted')
+    case 'probe-path-cut':
+      return unbounded('the clients of the drill have no other way; other clients are not affected')
     case 'unbounded':
       return unbounded('there is no replacement')
   }
@@ -162,14 +166,21 @@ const formulaOf = ({ lowMs, highMs, because }: Span): string =>
 /** JSON has no Infinity: null = no limit. */
 const boundOf = ({ highMs }: Span): number | null => (Number.isFinite(highMs) ? highMs : null)
 
+const predictionOf = (found: Span, probe = 'new connection'): Prediction => ({ probe, worstMs: boundOf(found), formula: formulaOf(found) })
+
 /** The longest outage for one class of clients after one kind of loss, calculated from the cluster file alone. */
-export const predict = (key: PredictionKey, cluster: Cluster, probe = 'new connection'): Prediction => {
-  const found = spanOf(key, cluster)
-  return { probe, worstMs: boundOf(found), formula: formulaOf(found) }
+export const predict = (key: PredictionKey, cluster: Cluster, probe?: string): Prediction => predictionOf(spanOf(key, cluster), probe)
+
+/** The prediction for an observed cluster includes its mistakes, so an outage within it can still be too long. */
+const headlineOf = (spec: FaultSpec, cluster: Cluster): Prediction => {
+  const { predicted, expects } = spec
+  if (!cluster.observed) return predict(predicted, cluster, expects.headline)
+  const found = observedSpan(spanOf(predicted, cluster), spec, cluster, cluster.observed)
+  return { ...predictionOf(found, expects.headline), seriousMs: seriousOutageMs }
 }
 
 /** The prediction for the main class of clients of a fault, and the limits of the other classes. */
 export const predictFault = (spec: FaultSpec, cluster: Cluster): { headline: Prediction; budgets: Record<string, number | null> } => ({
-  headline: predict(spec.predicted, cluster, spec.expects.headline),
+  headline: headlineOf(spec, cluster),
   budgets: Object.fromEntries(Object.entries(spec.expects.also ?? {}).map(([probe, key]) => [probe, boundOf(spanOf(key, cluster))])),
 })

@@ -22,6 +22,7 @@ import type {
   Redundancy,
   Untried,
 } from '../report/drill-report.js'
+import type { Explanation } from '../report/explanation.js'
 
 /** A planned fault. Comparing these with the records shows what an interrupted drill did not reach. */
 export interface PlannedFault {
@@ -35,6 +36,8 @@ export interface PlannedFault {
   role: string
   zone?: string
   predicted: Prediction
+  /** What `quorate doctor` has found that would explain an outage. */
+  findings?: Explanation[]
   /** Number of the repetition, from 1. */
   repeat: number
 }

@@ -11,9 +11,11 @@ import type { ApplicationFacts } from '../report/application-report.js'
 import type { Redundancy } from '../report/drill-report.js'
 import { applicationLimitMs, awaitAnswers, awaitFailover } from './application-waits.js'
 import { awaitClean } from './await-clean.js'
+import { awaitOutageEnd, longestHoldMs } from './await-outage-end.js'
 import type { DrillEnvironment } from './environment.js'
 import { readFinals } from './final-state.js'
 import { newRecord } from './new-record.js'
+import { probePathFault } from './probe-path-fault.js'
 import { type FaultRecord, type Moments, type PlannedFault, writeSamples } from './record.js'
 
 /** The phases of a fault. */
@@ -23,6 +25,8 @@ export interface RunFaultOptions {
   /** The probed applications, as they are now. */
   applications: ApplicationFacts[]
   baselineMs: number
+  /** Claims that need not hold again. */
+  excused: ReadonlySet<string>
   signal: AbortSignal
   random: () => number
   onPhase: (phase: FaultPhase) => void
@@ -65,6 +69,10 @@ export class FaultRun {
     return this.record.redundancy.limitMs ?? defaultRedundancyMs
   }
 
+  get #longestHoldMs(): number {
+    return longestHoldMs(this.spec.holdMs, this.record.planned.predicted)
+  }
+
   /**
    * `id` is part of file names on the machines. Throws only if the drill cannot continue: the records cannot be written, or the load
    * clients ended.
@@ -72,14 +80,18 @@ export class FaultRun {
   async run(id: string, set: string): Promise<FaultRecord> {
     const { spec, record, options } = this
     const forceMs = spec.effectWithinMs ?? defaultEffectMs
-    const undoAfterMs = options.baselineMs + forceMs + Math.max(spec.holdMs, record.applications?.limitMs ?? 0) + undoMarginMs
+    const undoAfterMs = options.baselineMs + forceMs + Math.max(this.#longestHoldMs, record.applications?.limitMs ?? 0) + undoMarginMs
     await this.recorder.timeline(record)
     const suspendedMs = this.environment.suspendedMs()
     let fault: ActiveFault | undefined
     let prefix: string | undefined
     try {
       options.onPhase('prepare')
-      fault = await this.environment.open(spec, this.victims, { id, undoAfterMs, signal: options.signal, random: options.random })
+      this.measurement.avoid?.(record.victims)
+      fault =
+        spec.mechanism.kind === 'probe-path'
+          ? probePathFault(spec, this.measurement)
+          : await this.environment.open(spec, this.victims, { id, undoAfterMs, signal: options.signal, random: options.random })
       const [begun] = await Promise.all([this.measurement.beginSet(set), fault.prepare()])
       prefix = begun.prefix
       this.#moments.armedMs = monotonicMs()
@@ -125,6 +137,8 @@ export class FaultRun {
     const untilMs = seenMs + spec.holdMs
     await this.#watchClaim(untilMs)
     await pause(untilMs - monotonicMs(), options.signal)
+    const { probe } = record.planned.predicted
+    await awaitOutageEnd(this.measurement, { probe, victims: record.victims, untilMs: seenMs + this.#longestHoldMs }, options.signal)
     if (record.applications) await awaitFailover(this.measurement, record.victims, seenMs + record.applications.limitMs, options.signal)
   }
 
@@ -147,7 +161,7 @@ export class FaultRun {
       const { atMs } = await fault.undo()
       // The revert cannot have happened before its call, whatever the clock of the machine shows.
       this.#moments.healedMs = Math.max(this.#moments.healedMs, Math.min(atMs, monotonicMs()))
-      const { proven, says, atMs: goneMs } = await fault.awaitUndone(undoneMs)
+      const { proven, says, atMs: goneMs } = await fault.awaitUndone(Math.max(undoneMs, this.#limitMs))
       this.record.undoProof = { proven, says }
       if (proven) this.#moments.goneMs = goneMs
     } catch (error) {
@@ -188,7 +202,7 @@ export class FaultRun {
   async #redundancy(untilMs: number): Promise<void> {
     const { redundancy } = this.record
     try {
-      const { ok, results } = await this.environment.waitForClaims(untilMs - monotonicMs(), this.options.signal)
+      const { ok, results } = await this.environment.waitForClaims(untilMs - monotonicMs(), this.options.signal, this.options.excused)
       redundancy.claims = claimsOf(results)
       redundancy.back = ok
       if (!ok) return

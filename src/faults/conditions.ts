@@ -1,11 +1,5 @@
 import { apiServerCount, type Cluster, etcdMachines, hasVirtualIp, topologyOf, withRole, workers } from '../model/cluster.js'
-
-/** What a cluster needs for a fault. */
-export interface Condition {
-  holds: (cluster: Cluster) => boolean
-  /** Why the fault is left out of a cluster without it. */
-  otherwise: string
-}
+import { type Condition, managed } from '../model/condition.js'
 
 export const always: Condition = { holds: () => true, otherwise: '' }
 
@@ -69,3 +63,23 @@ export const withName: Condition = {
   holds: (cluster) => dnsNameOf(cluster) !== undefined,
   otherwise: 'neither the endpoint nor a host has a DNS name',
 }
+
+export const withEtcdTools = managed('it needs etcdctl and the files of etcd where quorate installs them')
+
+/** Routers and other machines keep the last announcement of an address for minutes or hours. */
+export const withAnnouncements = managed('only the keepalived that quorate configures is known to announce its address again')
+
+/** A systemd service runs this program on every machine that has it. A static pod cannot be stopped like one. */
+export const withService = (program: 'proxy' | 'keepalived'): Condition => ({
+  holds: ({ observed }) => Object.values(observed?.machines ?? {}).every((machine) => !machine[program] || machine[program].unit),
+  otherwise: `the ${program === 'proxy' ? 'proxy' : 'program keepalived'} is no systemd service`,
+})
+
+/** systemd or kubelet can start this program again on every machine that has it. */
+export const withRestart = (program: 'proxy' | 'keepalived' | 'etcd'): Condition => ({
+  holds: ({ observed }) =>
+    Object.values(observed?.machines ?? {}).every(
+      ({ [program]: found }) => !found || found.unit !== undefined || found.manifest !== undefined,
+    ),
+  otherwise: `neither systemd nor kubelet runs ${program === 'proxy' ? 'the proxy' : program}, so it would have to be started by hand`,
+})

@@ -1,8 +1,8 @@
 import type { KernelVersion } from '../base/kernel.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
+import type { Condition } from '../model/condition.js'
 import type { ProbeClass } from '../probes/samples.js'
 import type { Domain, FaultCategory } from '../report/drill-report.js'
-import type { Condition } from './conditions.js'
 
 /** The role of the affected machines. Roles move between machines, so the machines are chosen right before the fault. */
 export type VictimRole =
@@ -43,6 +43,8 @@ export type ScriptParameters = Readonly<Record<string, string | number>>
 /** How a fault is injected. All mechanisms except scripts act on a lab machine from outside. */
 export type Mechanism =
   | { kind: 'nothing' }
+  /** The clients of the drill lose their way to the endpoint. Nothing changes on any machine. */
+  | { kind: 'probe-path' }
   /**
    * guest/faults/SCRIPT.sh, run as root on each affected machine. Each of these actions can be repeated at any time:
    * - `prepare` (optional): work that is not part of the fault itself, done before the baseline is measured
@@ -92,6 +94,7 @@ export type PredictionKey =
   | 'overload'
   | 'leases'
   | 'controllers'
+  | 'probe-path-cut'
   | 'unbounded'
 
 export interface Expectations {
@@ -141,9 +144,16 @@ export interface FaultSpec {
   settleMs: number
   /** Set if the fault requires lab machines. */
   labOnly?: true
-  /** Why users would notice the fault even in a sound cluster. On hosts, it then runs only if its id or category is named. */
-  namedOnHosts?: string
+  /**
+   * Why users would notice the fault even in a sound cluster, or why it may need a repair by hand. On hosts, it then runs only on request.
+   * Undefined = it is harmless in this cluster.
+   */
+  namedOnHosts?: string | ((cluster: Cluster) => string | undefined)
+  /** Programs that it needs on the machines, and that hosts may lack. */
+  tools?: readonly string[]
   /** The oldest Linux that can inject the fault into this cluster. Absent or undefined = any that quorate supports. */
   leastKernel?: (cluster: Cluster) => KernelVersion | undefined
   requires: Condition
+  /** Further conditions, which every cluster that quorate manages meets. */
+  alsoRequires?: readonly Condition[]
 }

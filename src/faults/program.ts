@@ -1,4 +1,5 @@
-import { type Cluster, topologyOf } from '../model/cluster.js'
+import { type Cluster, type MachineSpec, topologyOf } from '../model/cluster.js'
+import type { StartedBy } from '../model/observation.js'
 import { hostedNamespace } from '../render/hosted-names.js'
 import { proxyOf } from './what-is-lost.js'
 
@@ -28,10 +29,21 @@ export const programs = {
   coreDns: pod('coredns'),
 } as const satisfies Record<string, Program>
 
-/** Stacked etcd runs as a pod, external etcd as a systemd unit. */
-export const etcdProgram = (cluster: Cluster): Program => (topologyOf(cluster) === 'stacked' ? pod('etcd') : service('etcd'))
+/** The program as it runs on a machine of an observed cluster, otherwise `usual`. */
+const asFound = (usual: Program, { unit, manifest }: StartedBy = {}): Program => {
+  if (unit) return { program: usual.program, unit, namespace: '' }
+  return manifest ? pod(usual.program) : usual
+}
 
-export const proxyProgram = (cluster: Cluster): Program => programs[proxyOf(cluster) ?? 'haproxy']
+/** Stacked etcd runs as a pod, external etcd as a systemd unit. */
+export const etcdProgram = (cluster: Cluster, { name }: MachineSpec): Program =>
+  asFound(topologyOf(cluster) === 'stacked' ? pod('etcd') : service('etcd'), cluster.observed?.machines[name]?.etcd)
+
+export const proxyProgram = (cluster: Cluster, { name }: MachineSpec): Program =>
+  asFound(programs[proxyOf(cluster) ?? 'haproxy'], cluster.observed?.machines[name]?.proxy)
+
+export const keepalivedProgram = ({ observed }: Cluster, { name }: MachineSpec): Program =>
+  asFound(programs.keepalived, observed?.machines[name]?.keepalived)
 
 /** A program of the control plane. If the control plane is hosted, it runs in a namespace of the host cluster. */
 export const controlPlaneProgram =

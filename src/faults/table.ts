@@ -1,7 +1,9 @@
 import { isOlderKernel } from '../base/kernel.js'
 import type { Cluster } from '../model/cluster.js'
+import { lackOf } from '../model/condition.js'
 import { type Problem, problem } from '../model/problem.js'
 import type { FaultSpec } from './fault.js'
+import { type HostsNow, harmOf, obstacleOf } from './on-hosts.js'
 import { balancerFaults } from './table/balancer.js'
 import { controls } from './table/control.js'
 import { controlPlaneFaults } from './table/control-plane.js'
@@ -13,8 +15,8 @@ import { overloadFaults } from './table/overload.js'
 import { storageFaults } from './table/storage.js'
 
 /**
- * All faults of a drill, between two controls. The first control proves that nothing fails without a fault, the last one that a real outage
- * is detected.
+ * All faults of a drill, between controls. The first control proves that nothing fails without a fault, the last ones that an outage is
+ * detected.
  */
 export const faultTable: readonly FaultSpec[] = [
   ...controls.filter((one) => one.control === 'must-hold'),
@@ -46,6 +48,8 @@ export interface Selection {
   profile?: 'quick' | 'full'
   /** Ids or categories. The controls are always included, because they prove that the drill detects outages. */
   only?: readonly string[]
+  /** On hosts, also run the control that takes the quorum of etcd away. */
+  loseQuorum?: boolean
 }
 
 export interface Chosen {
@@ -65,27 +69,44 @@ const lackOfKernel = (fault: FaultSpec, cluster: Cluster, kernels: Kernels): str
   return old && `it needs Linux ${least.join('.')} on all machines, and ${old[0]} has ${old[1]}`
 }
 
-/** Selects the faults of a drill. `lab` = the machines can be accessed from outside. Throws unknown-fault for an unknown name. */
-export const chooseFaults = (cluster: Cluster, lab: boolean, { profile = 'full', only }: Selection, kernels: Kernels = {}): Chosen => {
-  const problems = (only ?? [])
+/** On hosts, none of their faults runs unasked, so the name of the category is a request for all of them. */
+const riskyCategories: readonly string[] = ['storage', 'overload', 'machine']
+
+/** What decides on hosts, beside the cluster itself. */
+export interface OnHosts extends HostsNow {
+  /** Why the outage would last until the fault is reverted. Undefined if it ends by itself. */
+  lasting?: (fault: FaultSpec) => string | undefined
+}
+
+const reasonOnHosts = (fault: FaultSpec, cluster: Cluster, { only = [], loseQuorum }: Selection, hosts: OnHosts): string | undefined => {
+  const obstacle = obstacleOf(fault, cluster, hosts)
+  if (obstacle || only.includes(fault.id)) return obstacle
+  if (fault.id === 'quorum-lost')
+    return loseQuorum ? undefined : 'the API would reject all writes; on hosts, it runs only with --lose-quorum'
+  if (fault.control || (only.includes(fault.category) && riskyCategories.includes(fault.category))) return undefined
+  const harm = harmOf(fault, cluster, hosts) ?? hosts.lasting?.(fault)
+  return harm && `${harm}; on hosts, it runs only if --only names it`
+}
+
+/** Selects the faults of a drill. `lab` = the machines can be accessed from outside, and have no users. An unknown name is a problem. */
+export const chooseFaults = (cluster: Cluster, lab: boolean, selection: Selection, kernels: Kernels = {}, hosts: OnHosts = {}): Chosen => {
+  const { profile = 'full', only = [] } = selection
+  const problems = only
     .filter((name) => !faultTable.some((one) => one.id === name || one.category === name))
     .map((name) => problem('unknown-fault', { name }))
-  const named = (one: FaultSpec): boolean =>
-    only && only.length > 0
-      ? only.some((name) => one.id === name || one.category === name)
-      : profile === 'full' || quickFaults.includes(one.id)
+  const isSelected = ({ id, category, control }: FaultSpec): boolean => {
+    // A lab can afford a real outage as its control.
+    if (control) return !lab || id !== 'probe-path-cut' || only.includes(id)
+    return only.length > 0 ? only.includes(id) || only.includes(category) : profile === 'full' || quickFaults.includes(id)
+  }
   const chosen: Chosen = { faults: [], leftOut: [], problems }
-  for (const fault of faultTable) {
-    if (!named(fault) && fault.control === undefined) continue
-    if (!fault.requires.holds(cluster)) chosen.leftOut.push({ fault, because: fault.requires.otherwise })
-    else if (fault.labOnly && !lab) chosen.leftOut.push({ fault, because: 'only machines made by quorate can be acted on from outside' })
-    else if (fault.namedOnHosts && !lab && !only?.length)
-      chosen.leftOut.push({ fault, because: `${fault.namedOnHosts}; on hosts, it runs only with --only ${fault.id}` })
-    else {
-      const because = lackOfKernel(fault, cluster, kernels)
-      if (because) chosen.leftOut.push({ fault, because })
-      else chosen.faults.push(fault)
-    }
+  for (const fault of faultTable.filter(isSelected)) {
+    const because =
+      lackOf([fault.requires, ...(fault.alsoRequires ?? [])], cluster) ??
+      (lab ? undefined : reasonOnHosts(fault, cluster, selection, hosts)) ??
+      lackOfKernel(fault, cluster, kernels)
+    if (because) chosen.leftOut.push({ fault, because })
+    else chosen.faults.push(fault)
   }
   return chosen
 }

@@ -3,6 +3,7 @@ import type { Lab } from '../lab/lab.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 import { lastLine } from '../machine/process.js'
+import { withLogins } from '../model/condition.js'
 import { endRecord } from './inject/end-record.js'
 import { faultDir, faultsDir, tablePrefix, unitPrefix } from './inject/names.js'
 import { listRecords, readRecord, removeRecord } from './inject/record.js'
@@ -108,7 +109,7 @@ export const undoOpenFaults = async (scope: DrillScope): Promise<UndoneFault[]> 
   for (const lab of labsOf(scope)) recorded.push(...(await undoRecorded(lab)))
   const { cluster, fleet } = scope
   const onMachines = await Promise.all(
-    cluster.machines.map(({ name }) =>
+    withLogins(cluster).machines.map(({ name }) =>
       undoOnMachine(fleet.machine(name)).catch((error: unknown): UndoneFault[] => [
         { machine: name, id: '?', what: `no answer: ${reasonOf(error)}`, ok: false },
       ]),

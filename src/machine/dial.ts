@@ -39,29 +39,35 @@ const open = (to: NetConnectOpts, host: string, port: number, { timeoutMs, signa
 /** Connects from this computer. */
 export const dialDirectly: Dial = (host, port, options) => open({ host, port, noDelay: true }, host, port, options)
 
+/** Connects from the first of these machines that can forward the port. */
+export const dialThrough = async (gateways: readonly SshMachine[], host: string, port: number, options: DialOptions): Promise<Socket> => {
+  const startedMs = performance.now()
+  const late = sleep(options.timeoutMs, undefined, { ref: false }).then(() => {
+    throw problemError('machine-port-unreachable', { host, port, reason: `no answer over SSH within ${options.timeoutMs} ms` })
+  })
+  const path = await Promise.race([Promise.any(gateways.map((one) => one.forward(host, port))), late]).catch((error: unknown) => {
+    const [first = error] = error instanceof AggregateError ? error.errors : []
+    throw problemError('machine-port-unreachable', { host, port, reason: reasonOf(first) }, { cause: first })
+  })
+  const leftMs = Math.max(1, options.timeoutMs - (performance.now() - startedMs))
+  return await open({ path }, host, port, { ...options, timeoutMs: leftMs })
+}
+
 /** For addresses that do not belong to a machine, such as the virtual IP: the number of machines that are tried. */
 const mostGateways = 3
 
 /**
  * Connects to ports of hosts. Connects directly, or through SSH if the hosts are behind a jump host or a firewall allows only SSH. The
- * first response decides this for all later connections. Otherwise, a connection through SSH could hide an outage.
+ * first response decides this for all later connections. Otherwise, a connection through SSH could hide an outage. `onSsh` is
+ * called after each connection through SSH.
  */
-export const dialHosts = (machines: readonly SshMachine[]): Dial => {
+export const dialHosts = (machines: readonly SshMachine[], onSsh: () => void = () => {}): Dial => {
   let way: 'direct' | 'ssh' | undefined
 
   const throughSsh: Dial = async (host, port, options) => {
     const own = machines.filter((one) => one.address === host)
     const gateways = own.length > 0 ? own : machines.slice(0, mostGateways)
-    const startedMs = performance.now()
-    const late = sleep(options.timeoutMs, undefined, { ref: false }).then(() => {
-      throw problemError('machine-port-unreachable', { host, port, reason: `no answer over SSH within ${options.timeoutMs} ms` })
-    })
-    const path = await Promise.race([Promise.any(gateways.map((one) => one.forward(host, port))), late]).catch((error: unknown) => {
-      const [first = error] = error instanceof AggregateError ? error.errors : []
-      throw problemError('machine-port-unreachable', { host, port, reason: reasonOf(first) }, { cause: first })
-    })
-    const leftMs = Math.max(1, options.timeoutMs - (performance.now() - startedMs))
-    return await open({ path }, host, port, { ...options, timeoutMs: leftMs })
+    return await dialThrough(gateways, host, port, options)
   }
 
   /** A refused connection is also a response. */
@@ -96,7 +102,9 @@ export const dialHosts = (machines: readonly SshMachine[]): Dial => {
     const [nearest] = machines.filter((one) => one.address === host).concat(machines)
     if (way === undefined && (await nearest?.login())?.isBehindProxy) way = 'ssh'
     if (way === 'direct' || !nearest) return await dialDirectly(host, port, options)
-    return await (way === 'ssh' ? throughSsh : findWay)(host, port, options)
+    const connection = await (way === 'ssh' ? throughSsh : findWay)(host, port, options)
+    if (way === 'ssh') onSsh()
+    return connection
   }
 }
 

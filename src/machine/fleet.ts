@@ -16,6 +16,10 @@ export interface Fleet {
   readonly isLab: boolean
   /** Whether the hosts are reachable only through another host. Then other programs on this computer cannot connect to them directly. */
   isBehindProxy?(): Promise<boolean>
+  /** Whether `dial` has found that connections must go through SSH. Known after its first connection. */
+  dialsThroughSsh?(): boolean
+  /** Like `dial`, but the connection starts on this machine. */
+  dialFrom?(machine: string, ...to: Parameters<Fleet['dial']>): Promise<Duplex>
   /** Calls `check` before each later command and connection. It throws if this process must not change the hosts any more. */
   guard?(check: () => void): void
   close(): Promise<void>

@@ -3,7 +3,7 @@ import { rmdir } from 'node:fs/promises'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { problemError } from '../model/problem.js'
 import { controlDirOf } from './control-dir.js'
-import { dialHosts } from './dial.js'
+import { dialHosts, dialThrough } from './dial.js'
 import type { Fleet } from './fleet.js'
 import { directHosts } from './login-environment.js'
 import { SshMachine } from './ssh.js'
@@ -43,7 +43,10 @@ export const sshFleet = (cluster: Cluster): Fleet => {
   // Another command for the same cluster can run on this computer, and each closes its connections at its end.
   const own = { controlDir, connection: randomUUID(), check: () => check() }
   const machines = cluster.machines.map((m) => sshMachineOf(m, { ...own, direct: directHosts(cluster, m.address) }))
-  const dial = dialHosts(machines)
+  let isThroughSsh = false
+  const dial = dialHosts(machines, () => {
+    isThroughSsh = true
+  })
   return {
     isLab: false,
     machine: (name) => pick(machines, name),
@@ -51,6 +54,8 @@ export const sshFleet = (cluster: Cluster): Fleet => {
       check()
       return await dial(host, port, options)
     },
+    dialsThroughSsh: () => isThroughSsh,
+    dialFrom: (name, ...to) => dialThrough([pick(machines, name)], ...to),
     guard: (wanted) => {
       check = wanted
     },

@@ -21,3 +21,10 @@ export interface CheckResult {
   /** All machines that the result is about, present if the verdict is not True. */
   machines?: string[]
 }
+
+/** A claim that cannot be checked in this cluster, and that no verdict counts. `evidence` is the reason. */
+export interface NotApplicable extends Pick<CheckResult, 'id' | 'claim' | 'evidence'> {
+  verdict: 'NotApplicable'
+}
+
+export const isJudged = (result: CheckResult | NotApplicable): result is CheckResult => result.verdict !== 'NotApplicable'

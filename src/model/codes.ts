@@ -25,6 +25,7 @@ import { imageCodes } from './codes/image.js'
 import { labCodes } from './codes/lab.js'
 import { machineCodes } from './codes/machine.js'
 import { nodeCodes } from './codes/nodes.js'
+import { observedBackupCodes } from './codes/observed-backups.js'
 import { otherSoftwareCodes } from './codes/other-software.js'
 import { preflightCodes } from './codes/preflight.js'
 import { recoveryCodes } from './codes/recovery.js'
@@ -58,6 +59,7 @@ const entries: Record<ProblemName, CodeEntry> = {
   ...preflightCodes,
   ...recoveryCodes,
   ...backupCodes,
+  ...observedBackupCodes,
   ...upgradeCodes,
   ...rotationCodes,
   ...hardeningCodes,

@@ -526,6 +526,8 @@ export const problemCodes = {
   'kept-programs-outdated': 'Q8604',
   'etcd-would-be-older': 'Q8605',
   'adopted-cluster-stays': 'Q8606',
+  'backup-of-observed-cluster': 'Q8401',
+  'backup-without-keys': 'Q8402',
 } as const
 
 /** The name of a problem, for example `cluster-locked`. */

@@ -15,14 +15,29 @@ export interface BalancerSight {
   holds: string[]
 }
 
-const proxyUnit = (cluster: Cluster): 'nginx' | 'haproxy' => (cluster.balancer === 'nginx-keepalived' ? 'nginx' : 'haproxy')
-
-const script = (unit: 'nginx' | 'haproxy'): string =>
-  guestScript('observe/balancer-facts.sh', {
-    unit,
-    config: unit === 'nginx' ? nginxConfigPath : haproxyConfigPath,
-    socket: adminSocket,
+const scriptFor = ({ balancer, observed }: Cluster, machine: string): string => {
+  const kind = balancer === 'nginx-keepalived' ? 'nginx' : 'haproxy'
+  const { proxy, keepalived } = observed?.machines[machine] ?? {
+    proxy: { unit: `${kind}.service`, config: kind === 'nginx' ? nginxConfigPath : haproxyConfigPath, socket: adminSocket },
+    keepalived: { unit: 'keepalived.service' },
+  }
+  return guestScript('observe/balancer-facts.sh', {
+    proxy: proxy?.unit ?? kind,
+    keepalived: keepalived?.unit ?? 'keepalived',
+    config: proxy?.config ?? '',
+    socket: proxy?.socket ?? '',
   })
+}
+
+/** The proxy of an observed cluster may have further backends, and other names for the servers. */
+const ofApiServers = (sight: BalancerSight, { observed }: Cluster): BalancerSight => {
+  if (!observed) return sight
+  const { name, servers = {} } = observed.machines[sight.facts.machine]?.proxy?.backend ?? {}
+  const backends = sight.facts.backends.flatMap((row) =>
+    row.backend === name ? [{ ...row, server: servers[row.server] ?? row.server }] : [],
+  )
+  return { ...sight, facts: { ...sight.facts, backends } }
+}
 
 /** keepalived starts its health check of the proxy every one or two seconds. */
 const silentS = 15
@@ -89,8 +104,8 @@ export const observeBalancer = async (
     holds: [],
   })
   try {
-    const result = await machine.sh(script(proxyUnit(cluster)), { ...options, allowFailure: true })
-    if (result.stdout.startsWith('unit ')) return parseBalancer(machine.name, result.stdout, virtualIps)
+    const result = await machine.sh(scriptFor(cluster, machine.name), { ...options, allowFailure: true })
+    if (result.stdout.startsWith('unit ')) return ofApiServers(parseBalancer(machine.name, result.stdout, virtualIps), cluster)
     return silent(result.stderr.trim().split('\n').at(-1) || `exit status ${result.exit}`)
   } catch (error) {
     if (options.signal?.aborted) throw options.signal.reason

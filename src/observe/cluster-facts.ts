@@ -12,7 +12,7 @@ export interface ObserveOptions {
   cluster: Cluster
   fleet: Fleet
   adminTls: TlsIdentity
-  etcdTls: TlsIdentity
+  etcdTls: TlsIdentity | undefined
   signal?: AbortSignal
   /** Deadline for each part and each machine; default 2,000. More than ten machines add to it. */
   deadlineMs?: number

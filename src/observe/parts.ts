@@ -6,6 +6,7 @@ import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { Fleet } from '../machine/fleet.js'
 import { type Cluster, controlPlanes, entryAddresses, etcdMachines, hasVirtualIp, nodes } from '../model/cluster.js'
+import { withLogins } from '../model/condition.js'
 import type { Observed } from '../model/observed.js'
 import { metallbNamespace } from '../render/addons/metallb.js'
 import { proxyPlace } from '../render/endpoint.js'
@@ -148,7 +149,7 @@ const policyBehind = async (ctx: PartContext, field: 'testPolicy' | 'dnsPolicy',
 export const parts: Readonly<Record<Part, (ctx: PartContext) => Promise<Sight>>> = {
   machines: async (ctx) => ({
     machines: await Promise.all(
-      ctx.cluster.machines.map((m) =>
+      withLogins(ctx.cluster).machines.map((m) =>
         observeMachine(
           ctx.fleet.machine(m.name),
           { files: ctx.files ?? [], units: unitsOf(ctx.cluster) },
@@ -161,7 +162,7 @@ export const parts: Readonly<Record<Part, (ctx: PartContext) => Promise<Sight>>>
   'etcd-hash': (ctx) => etcdSight(ctx, true),
   'etcd-disks': async (ctx) => ({
     etcdDisks: (
-      await Promise.all(etcdMachines(ctx.cluster).map(({ name }) => observeEtcdDisk(ctx.fleet.machine(name), callOf(ctx))))
+      await Promise.all(etcdMachines(withLogins(ctx.cluster)).map(({ name }) => observeEtcdDisk(ctx.fleet.machine(name), callOf(ctx))))
     ).flat(),
   }),
   'api-servers': async (ctx) => ({ apiServers: await observeApiServers(ctx.connections.apiServers, { ...callOf(ctx), version: true }) }),
@@ -173,8 +174,8 @@ export const parts: Readonly<Record<Part, (ctx: PartContext) => Promise<Sight>>>
     const { address } = ctx.cluster.endpoint
     const virtualIps = hasVirtualIp(ctx.cluster) ? entryAddresses(ctx.cluster) : []
     const sights = await Promise.all(
-      ctx.cluster.machines
-        .filter((m) => proxyPlace(ctx.cluster, m) !== undefined)
+      withLogins(ctx.cluster)
+        .machines.filter((m) => proxyPlace(ctx.cluster, m) !== undefined)
         .map((m) =>
           observeBalancer(ctx.fleet.machine(m.name), ctx.cluster, virtualIps, {
             timeoutMs: ctx.deadlineMs,
@@ -205,7 +206,7 @@ export const parts: Readonly<Record<Part, (ctx: PartContext) => Promise<Sight>>>
     )
     const pods = lists.flat()
     const probed = new Set(pods.filter((pod) => isProbe(pod) && pod.ready).map(({ node }) => node))
-    if (probedMachines(ctx.cluster).every(({ name }) => probed.has(name))) return { pods }
+    if (ctx.cluster.observed || probedMachines(ctx.cluster).every(({ name }) => probed.has(name))) return { pods }
     return { pods, ...(await excuse(ctx, 'probeRefusal', (client, call) => testPodRefusal(client, ctx.cluster, call))) }
   },
   startup: async (ctx) => ({
@@ -230,7 +231,7 @@ export const parts: Readonly<Record<Part, (ctx: PartContext) => Promise<Sight>>>
     return scale ? { dnsScale: scale.spec?.replicas ?? 0 } : {}
   },
   'node-services': async (ctx) => {
-    const asked = nodes(ctx.cluster).map(({ name }) => askNodeServices(ctx.fleet.machine(name), ctx.cluster, callOf(ctx)))
+    const asked = nodes(withLogins(ctx.cluster)).map(({ name }) => askNodeServices(ctx.fleet.machine(name), ctx.cluster, callOf(ctx)))
     const nodeServices = await Promise.all(asked)
     return {
       nodeServices,
@@ -262,7 +263,7 @@ export const parts: Readonly<Record<Part, (ctx: PartContext) => Promise<Sight>>>
   }),
   certificates: async (ctx) => ({ certificates: await servedCertificates(ctx) }),
   'certificate-files': async (ctx) => {
-    const read = nodes(ctx.cluster).map(({ name }) => certificateFactsOf(ctx.fleet.machine(name), callOf(ctx)).catch(() => []))
+    const read = nodes(withLogins(ctx.cluster)).map(({ name }) => certificateFactsOf(ctx.fleet.machine(name), callOf(ctx)).catch(() => []))
     return { certificateFiles: (await Promise.all(read)).flat() }
   },
   backups: async (ctx) => ({

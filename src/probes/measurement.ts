@@ -19,6 +19,10 @@ export interface Measurement {
   beginSet(set: string): Promise<{ prefix: string }>
   /** Ends the operations. Resolves with the watches that did not receive all events, although they had this long to open. */
   endSet(openWithinMs: number): Promise<string[]>
+  /** Cuts or mends the way of the clients outside the cluster to the endpoint. */
+  cutPath(isCut: boolean): Promise<void>
+  /** If those clients reach the cluster through one of its machines: they use another one than these from now on. */
+  avoid?(machines: readonly string[]): void
   series(fromMs: number, toMs: number): Series[]
   intervals(): { owners: Interval[]; leaders: { name: string; intervals: Interval[] }[] }
   roles(): Promise<Roles>

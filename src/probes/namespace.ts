@@ -29,13 +29,13 @@ export const removeLeftNamespaces = async (client: KubernetesClient): Promise<st
 
 /**
  * Creates a namespace for all objects that clients write, and removes those of killed processes. Resolves with a function that removes the
- * namespace; its objects are deleted in the background. Throws api-unreachable if no API server responds.
+ * namespace and says whether it could; its objects are deleted in the background. Throws api-unreachable if no API server responds.
  */
 export const makeNamespace = async (
   { cluster, connections }: MeasuredCluster,
   name: string,
   withinMs = 10_000,
-): Promise<() => Promise<void>> => {
+): Promise<() => Promise<boolean>> => {
   const make = async (client: KubernetesClient): Promise<true> => {
     const labels = { [label]: 'true', [userLabel]: user(process.pid) }
     await client.apply({ apiVersion: 'v1', kind: 'Namespace', metadata: { name, labels } })
@@ -49,7 +49,11 @@ export const makeNamespace = async (
       throw problemError('api-unreachable', { cluster: cluster.name, seconds: withinMs / 1000, reason: reasonOf(last) }, { cause: last })
     },
   )
-  return async () => {
-    await connections.anyServer.ask((client) => client.delete(pathOf(name))).catch(() => false)
-  }
+  return () =>
+    connections.anyServer
+      .ask((client) => client.delete(pathOf(name)))
+      .then(
+        () => true,
+        () => false,
+      )
 }

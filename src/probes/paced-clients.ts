@@ -7,13 +7,14 @@ import type { LoadClient } from './clients/start.js'
 import { percentilesOf } from './measure.js'
 import type { MeasuredCluster } from './measured-cluster.js'
 import { findPace, gentlestPace, ratesAt, type Trial } from './pace.js'
+import { reachOfNodes } from './samplers/from-nodes.js'
 import { startPodClients } from './samplers/pod-clients.js'
 import type { InClusterSampler } from './samplers/request-agents.js'
 import type { Series } from './samples.js'
-import { type ClientsOptions, startClients } from './start-clients.js'
+import { type Clients, type ClientsOptions, startClients } from './start-clients.js'
 
 /** The clients outside the cluster and those in pods, with the probes of the user's applications, at a pace that was found before the first fault. */
-export interface PacedClients extends Pick<LoadClient, 'beginSet' | 'endSet' | 'series' | 'forget' | 'ended' | 'stop'> {
+export interface PacedClients extends Pick<Clients, 'avoid' | 'cutPath' | 'beginSet' | 'endSet' | 'series' | 'forget' | 'ended' | 'stop'> {
   load: Load
   applications?: Applications
   silent: InClusterSampler['silent']
@@ -71,12 +72,14 @@ export const startPacedClients = async (
     applications?.stop()
     throw error
   })
-  let pods = startPodClients(access, gentlestPace)
+  const reach = await reachOfNodes(access)
+  for (const text of reach?.notes ?? []) options.onProblem?.(text)
+  let pods = startPodClients(access, gentlestPace, reach)
   const setPace = async (pace: number): Promise<void> => {
     await client.setRates(ratesAt(rates, pace))
     if (pods.pace === pace) return
     pods.stop()
-    pods = startPodClients(access, pace)
+    pods = startPodClients(access, pace, reach)
   }
   const stop = async (): Promise<void> => {
     applications?.stop()
@@ -105,6 +108,8 @@ export const startPacedClients = async (
       },
       ...(applications ? { applications } : {}),
       endSet,
+      cutPath: client.cutPath,
+      avoid: client.avoid,
       series: (fromMs, toMs) => [...series(fromMs, toMs), ...(applications?.series(fromMs, toMs) ?? [])],
       forget: (beforeMs) => {
         for (const sender of [client, pods, applications]) sender?.forget(beforeMs)

@@ -8,6 +8,7 @@ export type ProbeClass =
   | 'watch'
   | 'API server directly'
   | 'Service from a pod'
+  | 'Service from a node'
   | 'pod to Service to pod'
   | 'DNS'
   | 'controller-manager at work'

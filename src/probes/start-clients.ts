@@ -1,8 +1,9 @@
 import { apiEndpoints, outsideEntries } from '../render/endpoint.js'
-import { defaultDeadlines, defaultRates, type LoadClientConfig, type Rates } from './clients/protocol.js'
+import { defaultDeadlines, defaultRates, type LoadClientConfig, type Rates, type Target } from './clients/protocol.js'
 import { type LoadClient, type LoadClientOptions, startLoadClient } from './clients/start.js'
 import type { MeasuredCluster } from './measured-cluster.js'
 import { makeNamespace } from './namespace.js'
+import { type Relay, startRelay } from './ssh-relay.js'
 
 /** Creates an id for one measurement, unique in a cluster. */
 export const newRun = (): string => `q${Date.now().toString(36)}`
@@ -32,6 +33,13 @@ const configOf = ({ cluster, adminTls }: MeasuredCluster, run: string, rates: Ra
  */
 const loadWeight = 20
 
+const throughRelay = async (config: LoadClientConfig, relay: Relay): Promise<LoadClientConfig> => {
+  const relayed = async ({ name, addresses }: Target): Promise<Target> => ({ name, addresses: await Promise.all(addresses.map(relay.to)) })
+  return { ...config, endpoint: await relayed(config.endpoint), apiServers: await Promise.all(config.apiServers.map(relayed)) }
+}
+
+export interface Clients extends LoadClient, Pick<Relay, 'avoid'> {}
+
 export interface ClientsOptions extends Omit<LoadClientOptions, 'namespace' | 'launch'> {
   /** Default: a new id. */
   run?: string
@@ -46,19 +54,23 @@ export interface ClientsOptions extends Omit<LoadClientOptions, 'namespace' | 'l
 export const startClients = async (
   access: MeasuredCluster,
   { run = newRun(), rates = defaultRates, ...options }: ClientsOptions = {},
-): Promise<LoadClient> => {
+): Promise<Clients> => {
   const removeNamespace = await makeNamespace(access, namespaceOf(run))
-  const { cgroups } = access
+  const { cgroups, cluster, fleet } = access
+  const relay = fleet.dialFrom && fleet.dialsThroughSsh?.() ? startRelay(cluster, fleet.dialFrom) : undefined
   // No machine has an underscore in its name.
   const group = `load_${run}`
   const cleanUp = async (): Promise<void> => {
-    await Promise.all([removeNamespace(), cgroups?.remove(group)])
+    relay?.close()
+    const [isRemoved] = await Promise.all([removeNamespace(), cgroups?.remove(group)])
+    if (!isRemoved) options.onProblem?.(`the Kubernetes namespace ${namespaceOf(run)} was not removed; to remove it, run quorate heal`)
   }
   try {
     const launch = cgroups ? { launch: (argv: readonly string[]) => cgroups.launch(group, loadWeight, argv) } : {}
     const network = access.network === undefined ? {} : { namespace: access.network }
-    const client = await startLoadClient(configOf(access, run, rates), { ...options, ...network, ...launch })
-    return { ...client, stop: () => client.stop().finally(cleanUp) }
+    const config = configOf(access, run, rates)
+    const client = await startLoadClient(relay ? await throughRelay(config, relay) : config, { ...options, ...network, ...launch })
+    return { ...client, avoid: (machines) => relay?.avoid(machines), stop: () => client.stop().finally(cleanUp) }
   } catch (error) {
     await cleanUp()
     throw error

@@ -4,6 +4,7 @@ import type { Load } from '../model/event.js'
 import type { Timing } from '../model/timing.js'
 import type { ApplicationReport, ApplicationResult } from './application-report.js'
 import type { Comparison } from './comparison.js'
+import type { Explanation } from './explanation.js'
 import type { FixedTiming } from './former-timing.js'
 import type { Score } from './score.js'
 
@@ -46,6 +47,8 @@ export interface ClusterSummary {
   endpoint: string
   balancer: string
   topology: Topology
+  /** quorate did not build it. Its timing comes from its configuration, and has no profile. */
+  observed?: true
   machines: { name: string; address: string; zone?: string; roles: Role[] }[]
 }
 
@@ -83,6 +86,8 @@ export interface FaultReport {
   /** What the fault itself does to the API: it takes all API servers away, or makes them slow. That violates no limit. */
   apiExpected?: 'lost' | 'slow'
   measured: ProbeResult[]
+  /** The findings of `quorate doctor` that explain the outage. Absent without an outage, or without such a finding. */
+  explainedBy?: Explanation[]
   /** Present with `--probe`. `verdict` and `reasons` of the fault do not depend on them. */
   applications?: ApplicationResult[]
   times: FaultTimes
@@ -107,6 +112,8 @@ export interface Prediction {
   worstMs: number | null
   /** The formula with its values. */
   formula: string
+  /** An outage of this length fails even if it was predicted. */
+  seriousMs?: number
 }
 
 /** Results of one class of clients. Classes are never merged, because each fails differently. */
@@ -170,6 +177,7 @@ export type ReasonKind =
   | 'not-run'
   | 'service-never-returned'
   | 'outage-over-budget'
+  | 'outage-serious'
   | 'connections-rejected'
   | 'safety-violated'
   | 'safety-unknown'

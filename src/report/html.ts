@@ -9,6 +9,7 @@ import { style } from './html/style.js'
 import { comparisonTable, domainTable, method, safetyTable } from './html/tables.js'
 import { topology } from './html/topology.js'
 import { summaryOf } from './summary.js'
+import { timingInWords } from './timing-words.js'
 
 const section = (id: string, title: string, note: string, content: Markup): Markup =>
   html`<section aria-labelledby="${id}"><h2 id="${id}">${title}</h2><p class="note">${note}</p>${content}</section>`
@@ -31,11 +32,11 @@ export const reportHtml = (report: DrillReport): string => {
 <meta name="generator" content="quorate ${report.quorate}"><meta name="color-scheme" content="light dark"><link rel="icon" href="data:,">
 <title>Failover drill of ${cluster.name}, ${moment(report.startedAt)}</title><style>${new Safe(style)}</style></head>
 <body><svg width="0" height="0" style="position:absolute" aria-hidden="true"><defs><pattern id="hatch" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><path d="M0 0V6" stroke="#fff" stroke-width="2" opacity=".45"/></pattern></defs></svg>
-<header class="top"><div><b>Failover drill of ${cluster.name}</b> &nbsp;${moment(report.startedAt)}, Kubernetes ${cluster.kubernetesVersion}, timing profile ${report.timing.name}</div>
+<header class="top"><div><b>Failover drill of ${cluster.name}</b> &nbsp;${moment(report.startedAt)}, Kubernetes ${cluster.kubernetesVersion}, ${timingInWords(report)}</div>
 <nav aria-label="Sections"><a href="#faults">Faults</a><a href="#domains">Failure domains</a><a href="#safety">Write safety</a>${comparison && html`<a href="#comparison">Comparison</a>`}<a href="#details">Each fault</a><a href="#method">Method</a></nav></header>
 <main>
 ${hero(report, summary)}${report.applications && section('applications', 'Your applications', 'An application passes if it serves again within the limit, while the fault is still active. Each has a lane in the timelines below.', applicationTable(report))}
-${section('faults', 'Every fault: predicted and measured', 'The outage for a client that opens a new connection to the endpoint for each request. The predictions are calculated from the timing profile.', faultTable(report))}
+${section('faults', 'Every fault: predicted and measured', `The outage for a client that opens a new connection to the endpoint for each request. The predictions are calculated from ${cluster.observed ? 'the configuration and the findings of quorate doctor' : 'the timing profile'}.`, faultTable(report))}
 ${section('domains', 'Which losses does the cluster survive?', 'Proven: it was lost in this drill, and every fault with this loss passed. Disproved: the API was not available until it returned, or writes were lost. Not proven: everything else. The loss of one machine proves nothing about another.', html`<div class="card pad">${topology(report)}</div><div style="height:14px"></div>${domainTable(report)}`)}
 ${section('safety', 'Write safety', 'Checked with the recorded history of all requests.', safetyTable(report))}
 ${comparison && section('comparison', `Compared with ${comparison.against}`, 'Medians of the span from first to last failure. Differences within the normal variation are not counted.', comparisonTable(comparison))}

@@ -1,8 +1,10 @@
 import { resultsOf } from './application-verdict.js'
 import type { DrillReport, FaultReport } from './drill-report.js'
+import { explanationsOf } from './explanation.js'
 import { bytes, count, milliseconds, moment, plural } from './format.js'
 import { loadInWords } from './load.js'
 import { summaryOf } from './summary.js'
+import { timingInWords } from './timing-words.js'
 import { headlineOf } from './verdict.js'
 
 /** Escapes text for Markdown, including table cells. */
@@ -73,7 +75,7 @@ export const reportMarkdown = (report: DrillReport): string => {
     ...(summary.untried ? [`Not tried: ${md(summary.untried.what)}. To try more, run: ${md(summary.untried.command)}`, ''] : []),
     `${score.void ? 'No score' : `Score **${score.value}** of 100`}${score.because.length > 0 ? ` (${score.because.map(md).join('; ')})` : ''}. Controls: ${summary.controls}.`,
     '',
-    `${moment(report.startedAt)}, quorate ${md(report.quorate)}, Kubernetes ${md(cluster.kubernetesVersion)}, ${md(cluster.topology)}, ${md(cluster.balancer)}, timing profile ${md(report.timing.name)}, took ${milliseconds(report.tookMs)}.`,
+    `${moment(report.startedAt)}, quorate ${md(report.quorate)}, Kubernetes ${md(cluster.kubernetesVersion)}, ${md(cluster.topology)}, ${md(cluster.balancer)}, ${md(timingInWords(report))}, took ${milliseconds(report.tookMs)}.`,
     '',
     ...applications(report),
     '## Faults',
@@ -99,6 +101,8 @@ export const reportMarkdown = (report: DrillReport): string => {
   ]
   const open = report.faults.filter((one) => one.verdict !== 'pass')
   if (open.length > 0) lines.push('## Faults that did not pass', '', ...open.flatMap(why))
+  const explained = report.faults.flatMap((one) => explanationsOf(one).map((text) => [md(one.title), md(text)]))
+  if (explained.length > 0) lines.push('## Causes of the outages', '', ...table(['Fault', 'Finding of quorate doctor'], explained), '')
   lines.push(
     '## Failure domains',
     '',

@@ -61,7 +61,8 @@ const untriedOf = ({ domains, untried, cluster }: DrillReport): Summary['untried
     ...(more > 0 ? [plural(more, 'other fault')] : []),
   ]
   if (parts.length === 0) return undefined
-  const machine = more === 0 && untried ? never.find(({ kind }) => kind === 'machine') : undefined
+  // Only clusters that quorate manages have that command.
+  const machine = more === 0 && untried && !cluster.observed ? never.find(({ kind }) => kind === 'machine') : undefined
   const command = machine
     ? `quorate machine reboot ${machine.domain} ${cluster.name}`
     : (untried?.command ?? `quorate drill ${cluster.name}`)

@@ -28,7 +28,7 @@ export const returnedInTime = (fault: Pick<FaultReport, 'times'>, probe: ProbeRe
 
 const outageReasons = (fault: Unjudged, headline: ProbeResult): Reason[] => {
   const reasons: Reason[] = []
-  const { worstMs } = fault.predicted
+  const { worstMs, seriousMs } = fault.predicted
   if (!returnedInTime(fault, headline)) {
     const how = headline.returnedMs === undefined ? 'did not recover' : 'recovered only after the fault was reverted'
     reasons.push({ kind: 'service-never-returned', says: `${headline.probe}: service ${how}` })
@@ -36,6 +36,11 @@ const outageReasons = (fault: Unjudged, headline: ProbeResult): Reason[] => {
     reasons.push({
       kind: 'outage-over-budget',
       says: `${headline.probe}: ${milliseconds(headline.spanMs)} from first to last failure, predicted at most ${milliseconds(worstMs)}`,
+    })
+  else if (seriousMs !== undefined && headline.spanMs >= seriousMs)
+    reasons.push({
+      kind: 'outage-serious',
+      says: `${headline.probe}: ${milliseconds(headline.spanMs)} from first to last failure; one fault must cause less than ${milliseconds(seriousMs)}`,
     })
   for (const probe of fault.measured)
     if (probe !== headline && probe.budgetMs !== undefined && probe.spanMs > probe.budgetMs + probe.uncertaintyMs)

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { drillWarning } from '../../src/cli/draw/drill-warning.js'
 import type { Verbs } from '../../src/cli/verbs.js'
 import { defaultCluster } from '../../src/config/init.js'
-import { planDrill } from '../../src/drill/plan-drill.js'
+import { type DrillSelection, planDrill } from '../../src/drill/plan-drill.js'
 import { predictFault } from '../../src/drill/predict.js'
 import type { DrillHead } from '../../src/drill/record.js'
 import { problem, problemError } from '../../src/model/problem.js'
@@ -25,7 +25,13 @@ const drilled = (more: Partial<Drilled> = {}): Drilled => ({
   ...more,
 })
 const asked: unknown[] = []
+const planned = (lab: boolean, select: DrillSelection) => {
+  const cluster = defaultCluster()
+  return { cluster, lab, plan: planDrill(cluster, lab, select, (spec) => predictFault(spec, cluster)) }
+}
+const onHosts: Partial<Verbs> = { planFaults: async (_, select) => planned(false, select) }
 const drilling = (result: Drilled): Partial<Verbs> => ({
+  planFaults: async (_, select) => planned(true, select),
   drill: async (file, { select, out, seed, confirm, force, emit }) => {
     asked.push({ file, select, out, seed, confirm, force })
     emit({ type: 'run.started', verb: 'drill', cluster: 'demo', place: 'lab', machines: ['cp-1'] })
@@ -113,8 +119,8 @@ describe('quorate drill', () => {
       '--yes',
       'prod',
     ]
-    await cli([...words, '--force-unhealthy'], { verbs: drilling(drilled()) })
-    const select = { profile: 'full', only: ['process', 'holder-power'], repeat: 5, zone: 'a' }
+    await cli([...words, '--force-unhealthy', '--lose-quorum'], { verbs: { ...drilling(drilled()), ...onHosts } })
+    const select = { profile: 'full', only: ['process', 'holder-power'], repeat: 5, zone: 'a', loseQuorum: true }
     expect(asked).toEqual([{ file: 'x.yaml', select, out: '/o', seed: 7, confirm: 'prod', force: true }])
   })
 
@@ -136,17 +142,28 @@ describe('quorate drill', () => {
     const refuse = async () => {
       throw problemError('drill-not-confirmed', { cluster: 'prod', given: 'nothing' })
     }
-    const { status, err } = await cli(['drill', 'prod.yaml'], { verbs: { drill: refuse } })
+    const { status, err } = await cli(['drill', 'prod.yaml'], { verbs: { ...onHosts, drill: refuse } })
     expect(status).toBe(2)
     expect(err).toContain('--yes prod')
   })
 
   it('warns of the faults that cause an outage until they are reverted', () => {
     const cluster = defaultCluster()
-    const plan = planDrill(cluster, false, { only: ['etcd-leader-kill'] }, (spec) => predictFault(spec, cluster))
+    const plan = planDrill(cluster, false, { only: ['etcd-leader-kill', 'proxy-kill'], loseQuorum: true }, (spec) =>
+      predictFault(spec, cluster),
+    )
     const [hosts, outage] = drillWarning(cluster, plan)
     expect(hosts).toContain('lb-1 10.99.0.11')
     expect(outage).toBe('Expect an outage for users until these faults are reverted: quorum-lost (8 s)')
+  })
+
+  it('shows on hosts what it will do, create and leave out, also in a script', async () => {
+    const { err } = await cli(['drill', 'prod.yaml', '--quick', '--yes', 'prod'], { verbs: { ...drilling(drilled()), ...onHosts } })
+    expect(err).toMatch(/etcd-leader-kill +etcd leader +8.00 s +up to /)
+    expect(err).toMatch(/probe-path-cut +nothing +5.00 s +none/)
+    expect(err).toMatch(/--lose-quorum: quorum-lost/)
+    for (const part of ['quorate-drill-*', '/var/lib/quorate/drill', 'quorate-undo.service', 'quorate_fault_*']) expect(err).toContain(part)
+    expect(err).not.toContain('Expect an outage')
   })
 
   it('--list prints every fault with its prediction and injects nothing', async () => {

@@ -56,7 +56,7 @@ describe('the table of faults', () => {
   it('has at least 30 faults and both controls', () => {
     const controls = faultTable.filter((one) => one.control !== undefined)
     expect(faultTable.length - controls.length).toBeGreaterThanOrEqual(30)
-    expect(controls.map((one) => one.control).sort()).toEqual(['must-fail', 'must-hold'])
+    expect(controls.map((one) => one.control).sort()).toEqual(['must-fail', 'must-fail', 'must-hold'])
     expect(faultTable[0]?.control).toBe('must-hold')
     expect(faultTable.at(-1)?.control).toBe('must-fail')
   })

@@ -20,12 +20,15 @@ const start = async (): Promise<number> => {
   return child.pid ?? 0
 }
 
+const unitHasGroup = (group: string): void =>
+  writeFileSync(join(dir, 'bin', 'systemctl'), `#!/bin/sh\n[ "$1" != show ] || echo "${group}"\n`, { mode: 0o755 })
+
 beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), 'quorate-process-'))
   mkdirSync(join(dir, 'bin'))
   copyFileSync('/bin/sleep', join(dir, 'bin', program))
   // The unit is always active, because this test restarts the program.
-  writeFileSync(join(dir, 'bin', 'systemctl'), '#!/bin/sh\nexit 0\n', { mode: 0o755 })
+  unitHasGroup("$(sed -n '$s/^[^:]*:[^:]*://p' /proc/self/cgroup)")
   for (const name of ['functions.sh', 'program.sh']) writeFileSync(join(dir, name), guestFile(`faults/${name}`))
 })
 afterEach(() => {
@@ -123,4 +126,11 @@ esac`,
   })
   expect(await incoming('inject')).toBe('0')
   expect(readFileSync(join(dir, 'rules'), 'utf8')).not.toContain('egress')
+})
+
+it.each(['/system.slice/x.service', ''])('spares the same program outside its unit, whose control group is "%s"', async (group) => {
+  const pid = await start()
+  unitHasGroup(group)
+  expect(await layOut('kill-process', { signal: 'KILL' })('inject')).toBe(`1 no process of ${program} runs here`)
+  expect(existsSync(`/proc/${pid}/exe`)).toBe(true)
 })

@@ -206,7 +206,7 @@ describe('hosts over SSH', () => {
     const ended = await run(args)
     expect([0, 4], ended.err).toContain(ended.exit)
     const { faults } = JSON.parse(ended.out) as DrillReport
-    expect(faults.map((one) => one.id)).toEqual(['no-fault', 'etcd-follower-kill', 'quorum-lost'])
+    expect(faults.map((one) => one.id)).toEqual(['no-fault', 'etcd-follower-kill', 'probe-path-cut'])
     expect(readFileSync(join(cwd, 'drill', 'run.json'), 'utf8')).toContain('only machines made by quorate can be acted on from outside')
     const [drilled] = faults.filter((one) => one.id === 'etcd-follower-kill')
     const said = JSON.stringify(drilled?.reasons)

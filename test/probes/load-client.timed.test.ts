@@ -292,3 +292,19 @@ it('reports that it was killed, and rejects commands afterwards', async () => {
   await expect(client.beginSet('b')).rejects.toMatchObject({ problem: { code: 'Q6502' } })
   await client.stop()
 })
+
+it('loses only the endpoint while its path is cut', async () => {
+  const client = await begin()
+  onTestFinished(() => client.stop())
+  await awaitSamples(client, 'HTTP/2 with ping', 0, ({ ok }) => ok)
+  await client.cutPath(true)
+  const cutMs = monotonicMs()
+  for (const probe of ['new connection', 'kept connection', 'HTTP/2 with ping']) {
+    await awaitSamples(client, probe, cutMs, ({ ok }) => !ok)
+    expect(samplesOf(client, probe, cutMs).filter(({ ok }) => ok)).toEqual([])
+  }
+  await awaitSamples(client, 'API server directly', cutMs, ({ ok }) => ok)
+  await client.cutPath(false)
+  const mendedMs = monotonicMs()
+  for (const probe of ['new connection', 'kept connection', 'HTTP/2 with ping']) await awaitSamples(client, probe, mendedMs, ({ ok }) => ok)
+})

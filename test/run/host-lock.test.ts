@@ -49,7 +49,7 @@ it('reports its owner to a second operator, and is free after its release', asyn
   })
   await lock.release()
   await (await takeHostLock([host('a')], { verb: 'up', path: path() })).release()
-  expect(readdirSync(join(dir, 'run'))).toEqual([])
+  expect(readdirSync(dir, { recursive: true }).filter((name) => name.includes('run/'))).toEqual([])
 })
 
 it('is free after its release, also if a refresh is late', async () => {
@@ -69,7 +69,7 @@ it('is free after its release, also if a refresh is late', async () => {
   await expect.poll(() => refreshes, { interval: 10 }).toBeGreaterThan(0)
   await lock.release()
   await new Promise((resolve) => setTimeout(resolve, 500))
-  expect(readdirSync(join(dir, 'run'))).toEqual([])
+  expect(readdirSync(dir, { recursive: true }).filter((name) => name.includes('run/'))).toEqual([])
 })
 
 it('is also taken on a host whose first login takes 20 seconds, because the steps will change that host', async () => {
@@ -127,7 +127,7 @@ it('is not taken on one host if another rejects it', async () => {
   const there: Machine = { ...host('b'), sh: (script, options) => host('b').sh(script.replaceAll(path(), other), options) } as Machine
   const first = await takeHostLock([there], { verb: 'apply', path: path() })
   await expect(takeHostLock([host('a'), there], { verb: 'up', path: path() })).rejects.toMatchObject({ problem: { code: 'Q4002' } })
-  expect(readdirSync(join(dir, 'run'))).toEqual([])
+  expect(readdirSync(dir, { recursive: true }).filter((name) => name.includes('run/'))).toEqual([])
   await first.release()
 })
 

@@ -13,6 +13,8 @@ while [ -d "$dir" ] && [ "$tries" -lt 60 ]; do
       rm -rf "$dir"
       # No other fault is open, so nothing has to be reverted when the machine starts.
       ! rmdir "${dir%/*}" 2>/dev/null || rm -f /etc/systemd/system/quorate-undo.service /etc/systemd/system/*.wants/quorate-undo.service
+      # On a host that quorate only observes, nothing else is in its folder.
+      rmdir "${dir%/*/*}" 2>/dev/null
       exit 0
     fi
     looks=$((looks + 1))

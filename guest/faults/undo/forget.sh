@@ -4,3 +4,5 @@
 systemctl stop "$unit.timer" "$unit-prepare.timer" 2>/dev/null
 rm -rf "$dir"
 ! rmdir "${dir%/*}" 2>/dev/null || rm -f /etc/systemd/system/quorate-undo.service /etc/systemd/system/*.wants/quorate-undo.service
+# On a host that quorate only observes, nothing else is in its folder.
+rmdir "${dir%/*/*}" 2>/dev/null || true

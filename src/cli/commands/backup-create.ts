@@ -1,5 +1,6 @@
 import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
+import { backupUse } from '../draw/backup-use.js'
 import { duration } from '../duration.js'
 import { encryptFlags, keysOf } from '../key-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
@@ -8,7 +9,7 @@ export const backupCreate = defineCommand({
   path: 'backup create',
   summary: 'Save a cluster to one encrypted file',
   about:
-    'The file holds everything that quorate restore needs: the data of etcd, certificate authorities and keys, and the cluster file. It is encrypted in the format of the program age. The data is read from an etcd follower, so clients are not affected. Volumes are not included.',
+    'The file holds everything that quorate restore needs: the data of etcd, certificate authorities and keys, and the cluster file. It is encrypted in the format of the program age. The data is read from an etcd follower, so clients are not affected. Volumes are not included. For a cluster that quorate only observes, it holds the data of etcd and the keys and configuration of the machines, for a restore with etcdutl and kubeadm.',
   arguments: [fileArgument],
   flags: [
     {
@@ -41,6 +42,7 @@ export const backupCreate = defineCommand({
     context.out.write(
       `${place}/${name}: ${(bytes / 1024 ** 2).toFixed(1)} MiB, ${objects} objects up to revision ${revision}, in ${duration(ms)}\n`,
     )
+    context.out.write(backupUse(manifest))
     if (keyFile) context.err.write(`Only the key in ${keyFile} opens it. Keep a copy of that file in another place.\n`)
     return 0
   },

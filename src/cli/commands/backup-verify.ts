@@ -1,6 +1,7 @@
 import type { Proof } from '../../operate/commands/prove.js'
 import { defineCommand, type Given } from '../command.js'
 import type { Context } from '../context.js'
+import { backupUse } from '../draw/backup-use.js'
 import { duration } from '../duration.js'
 import { decryptFlags, keysOf } from '../key-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
@@ -40,6 +41,7 @@ export const backupVerify = defineCommand({
     context.out.write(
       `Complete: ${cluster} on ${at.slice(0, 16).replace('T', ' ')} UTC, ${etcd.objects} objects up to revision ${etcd.revision}, Kubernetes ${versions.kubernetes}\n`,
     )
+    context.out.write(backupUse(manifest))
     if (proof) context.out.write(`Restored in a lab in ${duration(proof.ms)}: all ${proof.checks} checks passed. The lab is deleted.\n`)
     return 0
   },

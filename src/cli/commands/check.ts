@@ -1,3 +1,4 @@
+import { isJudged } from '../../model/check.js'
 import { problemError } from '../../model/problem.js'
 import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand, type Given } from '../command.js'
@@ -24,7 +25,7 @@ export const check = defineCommand({
   path: 'check',
   summary: 'Check the health of a running cluster',
   about:
-    'Runs about fifty checks, for example: all etcd members agree on one leader, exactly one machine has the virtual IP, a pod on each worker can reach a Service. Each result is true, false or unknown and shows what was observed. The command succeeds only if all checks are true. It repeats a failed check after one second before it reports it.',
+    'Runs about fifty checks, for example: all etcd members agree on one leader, exactly one machine has the virtual IP, a pod on each worker can reach a Service. Each result is true, false or unknown and shows what was observed. The command succeeds only if all checks are true. It repeats a failed check after one second before it reports it. In a cluster that quorate only observes, checks that need its test pods or files are not applicable, and do not count.',
   arguments: [fileArgument],
   flags: [
     outputFlag(['text', 'wide', 'json', 'yaml', 'name'], 'Failed checks and a summary, all checks, or data'),
@@ -42,7 +43,7 @@ export const check = defineCommand({
   exits: [0, 1, 4, 5, 130],
   run: async (given, context) => {
     if (given.flags.cis) return checkCis(given, context)
-    const [verbs, { outPen }, { brokenClaims, claimsLine }, { table }] = await Promise.all([
+    const [verbs, { outPen }, { brokenClaims, claimsLine, notApplicableLines }, { table }] = await Promise.all([
       context.load.verbs(),
       import('../draw/pen.js'),
       import('../draw/claims.js'),
@@ -51,12 +52,19 @@ export const check = defineCommand({
     const file = clusterFile(given.args[0], context)
     const { output } = given.flags
     const ask = () => verbs.check(file, { emit: () => {}, signal: context.signal })
-    const lines = (results: Awaited<ReturnType<typeof ask>>): string[] => {
+    const lines = (all: Awaited<ReturnType<typeof ask>>): string[] => {
+      const results = all.filter(isJudged)
+      const skipped = all.flatMap((one) => (isJudged(one) ? [] : [one]))
       const broken = results.filter((one) => one.verdict !== 'True')
       if (output === 'name') return broken.map((one) => `claim/${one.id}`)
       const rows = results.map((one) => [one.id, one.verdict, one.machine, [one.evidence, ...(one.notes ?? [])].join('; ')])
+      rows.push(...skipped.map((one) => [one.id, one.verdict, undefined, one.evidence]))
       if (output === 'wide') return table(['NAME', 'STATUS', 'MACHINE', 'EVIDENCE'], rows).trimEnd().split('\n')
-      return [...brokenClaims(results, outPen(context)), claimsLine(results, outPen(context))]
+      return [
+        ...brokenClaims(results, outPen(context)),
+        claimsLine(results, outPen(context)),
+        ...notApplicableLines(skipped, outPen(context)),
+      ]
     }
     if (given.flags.watch) {
       const { watch } = await import('../watch.js')
@@ -72,6 +80,6 @@ export const check = defineCommand({
       const text = lines(results).join('\n')
       if (text) context.out.write(`${text}\n`)
     }
-    return results.every((one) => one.verdict === 'True') ? 0 : 4
+    return results.filter(isJudged).every((one) => one.verdict === 'True') ? 0 : 4
   },
 })

@@ -1,5 +1,5 @@
 import type { DrillSelection } from '../../drill/plan-drill.js'
-import { askName, canAsk, yesFlag } from '../ask-name.js'
+import { askName, yesFlag } from '../ask-name.js'
 import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand, type Given } from '../command.js'
 import type { Context } from '../context.js'
@@ -16,6 +16,7 @@ const selectionOf = ({ flags }: Given): DrillSelection => ({
           .filter(Boolean),
       }
     : {}),
+  ...(flags.loseQuorum ? { loseQuorum: true } : {}),
   ...(typeof flags.zone === 'string' ? { zone: flags.zone } : {}),
   ...(typeof flags.repeat === 'number' ? { repeat: Math.max(1, flags.repeat) } : {}),
 })
@@ -24,7 +25,7 @@ const list = async (file: string | undefined, given: Given, context: Context): P
   const [verbs, { table }, { leftOutLines }, { milliseconds }] = await Promise.all([
     context.load.verbs(),
     import('../output/table.js'),
-    import('../draw/drill-summary.js'),
+    import('../../report/left-out.js'),
     import('../../report/format.js'),
   ])
   const { plan, cluster } = await verbs.planFaults(file, selectionOf(given), { emit: () => {} })
@@ -46,9 +47,8 @@ const list = async (file: string | undefined, given: Given, context: Context): P
   return 0
 }
 
-/** Asks for the name of the cluster if its machines are not a lab. Undefined for a lab, and without a terminal. */
+/** On hosts, shows what the drill will do and asks for the name of the cluster. Undefined if nobody gave one. */
 const confirm = async (file: string | undefined, given: Given, context: Context): Promise<string | undefined> => {
-  if (!canAsk(context)) return undefined
   const [verbs, { drillWarning }] = await Promise.all([context.load.verbs(), import('../draw/drill-warning.js')])
   const { cluster, lab, plan } = await verbs.planFaults(file, selectionOf(given), { emit: () => {} })
   return lab ? undefined : askName(drillWarning(cluster, plan), given, context)
@@ -58,7 +58,7 @@ export const drill = defineCommand({
   path: 'drill',
   summary: 'Inject faults into a running cluster and measure the outage',
   about:
-    'Injects one fault at a time, for example on the current etcd leader or on the machine with the virtual IP, reverts it, and waits until all checks pass again. Meanwhile it measures client requests and writes data. At the end, every acknowledged write must exist on every API server and etcd member. A timer on the machine reverts each fault even if quorate is killed.',
+    'Injects one fault at a time, for example on the current etcd leader or on the machine with the virtual IP, reverts it, and waits until all checks pass again. Meanwhile it measures client requests and writes data. At the end, every acknowledged write must exist on every API server and etcd member. A timer on the machine reverts each fault even if quorate is killed. On existing hosts, it first shows what it will do and asks. It leaves out the faults that the cluster cannot survive, that harm applications, or that may need a repair by hand, unless --only names them.',
   arguments: [fileArgument],
   flags: [
     { flags: '--list', about: 'List the faults and the predicted outage of each; inject nothing' },
@@ -75,7 +75,8 @@ export const drill = defineCommand({
     { flags: '--out <directory>', about: 'Run directory; default: a new one in the state directory, which `quorate down` keeps' },
     { flags: '--compare <directory>', about: 'Run directory of an earlier drill to compare with' },
     { ...yesFlag, alias: '--confirm' },
-    { flags: '--force-unhealthy', about: 'Start even if checks fail' },
+    { flags: '--lose-quorum', about: 'On hosts, also run the control that stops all writes of the cluster for ten seconds' },
+    { flags: '--force-unhealthy', about: 'Start even if checks fail; on hosts, without the faults that need what has failed' },
     outputFlag(['text', 'wide', 'json', 'yaml', 'events'], 'The verdict, every fault, the report as data, or print events as JSON lines'),
   ],
   examples: [
@@ -87,7 +88,7 @@ export const drill = defineCommand({
     { run: 'quorate drill prod.yaml --only process --yes prod', why: 'on existing hosts' },
   ],
   changes:
-    'Injects one fault at a time and reverts it. Records everything in the run directory. Creates a namespace quorate-drill-... in the cluster and deletes it.',
+    'Injects one fault at a time and reverts it. Records everything in the run directory. Creates a namespace quorate-drill-... in the cluster and deletes it. On the machine of a fault, creates a folder and systemd units for the revert, and removes them.',
   exits: [0, 1, 2, 4, 5, 130],
   run: async (given, context) => {
     const file = clusterFile(given.args[0], context)
@@ -101,7 +102,7 @@ export const drill = defineCommand({
     ])
     const { output, out, seed, forceUnhealthy, compare } = given.flags
     // The prompt must come before the live view uses the terminal.
-    const confirmed = typeof given.flags.yes === 'string' ? given.flags.yes : await confirm(file, given, context)
+    const confirmed = await confirm(file, given, context)
     const result = await withProgress('drill', context, output, (run) =>
       verbs.drill(file, {
         ...run,

@@ -1,5 +1,5 @@
 import { causesOf } from '../../check/causes.js'
-import type { CheckResult } from '../../model/check.js'
+import type { CheckResult, NotApplicable } from '../../model/check.js'
 import { describe } from '../../model/codes.js'
 import type { Pen } from './topology.js'
 
@@ -20,6 +20,10 @@ export const claimsLine = (checks: readonly CheckResult[], pen: Pen, what: 'chec
   const areas = [...new Set(checks.map(areaOf))]
   return `${sign} ${parts.join(', ')}${wrong + unseen === 0 && areas.length > 0 ? paint.dim(`  ${areas.join(' · ')}`) : ''}`
 }
+
+/** Empty if all checks apply. */
+export const notApplicableLines = ({ length }: readonly NotApplicable[], { paint }: Pen): string[] =>
+  length === 0 ? [] : [paint.dim(`  ${length} further checks are not applicable. For the reasons: quorate check -o wide`)]
 
 /** What is wrong, in one sentence. */
 export const brokenText = ({ problem, claim, evidence }: CheckResult): string =>

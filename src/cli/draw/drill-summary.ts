@@ -1,6 +1,8 @@
 import type { JudgedRun } from '../../drill/judge-run.js'
 import type { DomainReport, DrillReport, FaultReport } from '../../report/drill-report.js'
+import { explanationsOf } from '../../report/explanation.js'
 import { count, listed, milliseconds, plural } from '../../report/format.js'
+import { leftOutLines } from '../../report/left-out.js'
 import { loadInWords } from '../../report/load.js'
 import { summaryOf } from '../../report/summary.js'
 import { headlineOf } from '../../report/verdict.js'
@@ -54,13 +56,6 @@ export const worstByClass = (report: DrillReport): { probe: string; spanMs: numb
   return [...worst.values()]
 }
 
-/** Groups the faults that were left out by their reason. */
-export const leftOutLines = (leftOut: readonly { id: string; because: string }[]): string[] =>
-  [...new Set(leftOut.map((one) => one.because))].map((reason) => {
-    const ids = leftOut.flatMap(({ id, because }) => (because === reason ? [id] : []))
-    return `${reason}: ${ids.join(', ')}`
-  })
-
 const domainLine = (domains: readonly DomainReport[], verdict: DomainReport['verdict']): string | undefined => {
   const own = domains.filter((one) => one.verdict === verdict)
   if (own.length === 0) return undefined
@@ -108,6 +103,13 @@ export const drillSummary = (
     )
     for (const { says } of fault.reasons) lines.push(`    ${says}`)
   }
+  const explained = report.faults.filter(({ explainedBy }) => explainedBy)
+  if (explained.length > 0) lines.push('', 'What quorate doctor says about the outages:')
+  for (const fault of explained)
+    lines.push(
+      `  ${paint.bold(fault.id)}, ${milliseconds(headlineOf(fault)?.spanMs ?? 0)}`,
+      ...explanationsOf(fault).map((text) => `    ${text}`),
+    )
   const worst = worstByClass(report)
   if (worst.length > 0) {
     const rows = worst.map((one) => [one.probe, milliseconds(one.spanMs), milliseconds(one.longestMs), one.spanMs < 0.5 ? '-' : one.fault])

@@ -1,4 +1,5 @@
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
+import { hasLogin } from '../../model/condition.js'
 import type { Observed } from '../../model/observed.js'
 
 export type Level = 'plain' | 'good' | 'warn' | 'bad' | 'unknown'
@@ -23,14 +24,14 @@ export const plainMarks = (cluster: Cluster): Marks => ({
   endpoint: { level: 'plain', notes: [] },
 })
 
-const judge = (machine: MachineSpec, seen: Observed, leader: string | undefined): Mark => {
+const judge = (cluster: Cluster, machine: MachineSpec, seen: Observed, leader: string | undefined): Mark => {
   const mark: Mark = { level: 'good', notes: [] }
   const say = (level: Level, ...notes: string[]) => {
     mark.level = worse(mark.level, level)
     mark.notes.push(...notes)
   }
   const facts = seen.machines.find((one) => one.machine === machine.name)
-  if (!facts) say('unknown')
+  if (!facts) say('unknown', ...(hasLogin(cluster, machine.name) ? [] : ['no login']))
   else if (!facts.reachable) {
     say('bad', 'unreachable')
     return mark
@@ -90,5 +91,5 @@ export const marksOf = (cluster: Cluster, seen: Observed): Marks => {
           notes: seen.endpoint.latencyMs === undefined ? ['answers'] : [`answers in ${Math.round(seen.endpoint.latencyMs)} ms`],
         }
       : { level: 'bad', notes: ['does not answer'] }
-  return { machines: new Map(cluster.machines.map((machine) => [machine.name, judge(machine, seen, leader)])), endpoint }
+  return { machines: new Map(cluster.machines.map((machine) => [machine.name, judge(cluster, machine, seen, leader)])), endpoint }
 }

@@ -1,10 +1,10 @@
-import type { CheckResult } from '../../model/check.js'
+import type { CheckResult, NotApplicable } from '../../model/check.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Observed } from '../../model/observed.js'
 import type { SetAsideList } from '../../operate/commands/set-aside.js'
 import { bytes, listed, plural } from '../../report/format.js'
 import { table } from '../output/table.js'
-import { brokenClaims, claimsLine } from './claims.js'
+import { brokenClaims, claimsLine, notApplicableLines } from './claims.js'
 import { type Mark, marksOf } from './marks.js'
 import { drawTopology, type Pen } from './topology.js'
 
@@ -12,6 +12,7 @@ export interface Look {
   cluster: Cluster
   observed: Observed
   checks: CheckResult[]
+  notApplicable?: NotApplicable[]
   setAside?: Omit<SetAsideList, 'cluster'>
 }
 
@@ -45,7 +46,7 @@ const setAsideLines = ({ setAside }: Look): string[] => {
 export const statusLines = (look: Look, pen: Pen): string[] => {
   const { cluster, observed, checks } = look
   const { paint } = pen
-  const title = `${paint.bold(cluster.name)}  ${paint.dim(`Kubernetes ${cluster.kubernetesVersion}, timing ${cluster.timing}, seen ${observed.at}`)}`
+  const title = `${paint.bold(cluster.name)}  ${paint.dim(`Kubernetes ${cluster.kubernetesVersion}, ${cluster.observed ? 'only observed' : `timing ${cluster.timing}`}, seen ${observed.at}`)}`
   const lines = [title, '', ...drawTopology(cluster, marksOf(cluster, observed), pen)]
   const legend = [
     `${paint.green(pen.glyphs.good)} good`,
@@ -55,7 +56,7 @@ export const statusLines = (look: Look, pen: Pen): string[] => {
   ]
   lines.push(`  ${legend.join('   ')}`)
   if (checks.length > 0) lines.push('', claimsLine(checks, pen), ...brokenClaims(checks, pen).map((line) => `  ${line}`))
-  lines.push(...fenceLines(look))
+  lines.push(...notApplicableLines(look.notApplicable ?? [], pen), ...(cluster.observed ? [] : fenceLines(look)))
   const backup = checks.find((one) => one.id === 'backup/recent' && one.verdict === 'True')
   if (backup) lines.push(`  scheduled backups: ${backup.evidence}`)
   return [...lines, ...setAsideLines(look)]

@@ -58,6 +58,7 @@ const partsOf = (spec: FaultSpec, victims: readonly MachineSpec[], options: Open
   const { mechanism } = spec
   switch (mechanism.kind) {
     case 'nothing':
+    case 'probe-path':
       return []
     case 'script':
       return victims.map((machine) => ({

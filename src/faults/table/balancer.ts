@@ -1,12 +1,12 @@
-import { withVirtualIp } from '../conditions.js'
+import { withRestart, withService, withVirtualIp } from '../conditions.js'
 import type { FaultSpec } from '../fault.js'
-import { programs, proxyProgram } from '../program.js'
+import { keepalivedProgram, proxyProgram } from '../program.js'
 import { component, proxyComponent } from '../what-is-lost.js'
 import { programFault } from './program-fault.js'
 
 const holder = { victim: 'virtual IP holder' as const, requires: withVirtualIp }
-const proxy = { ...holder, program: proxyProgram, lost: proxyComponent }
-const vrrp = { ...holder, program: programs.keepalived, lost: component('keepalived') }
+const proxy = { ...holder, program: proxyProgram, lost: proxyComponent, alsoRequires: [withRestart('proxy')] }
+const vrrp = { ...holder, program: keepalivedProgram, lost: component('keepalived'), alsoRequires: [withRestart('keepalived')] }
 
 /** Programs of the balancer that holds the virtual IP. */
 export const balancerFaults: readonly FaultSpec[] = [
@@ -33,6 +33,7 @@ export const balancerFaults: readonly FaultSpec[] = [
     script: 'stop-unit',
     predicted: 'proxy-stopped',
     ...proxy,
+    alsoRequires: [withService('proxy')],
   }),
   programFault({
     id: 'keepalived-kill',
@@ -58,5 +59,6 @@ export const balancerFaults: readonly FaultSpec[] = [
     script: 'stop-unit',
     predicted: 'vrrp-stopped',
     ...vrrp,
+    alsoRequires: [withService('keepalived')],
   }),
 ]

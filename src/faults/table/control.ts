@@ -1,4 +1,4 @@
-import { always, withEtcdMajority } from '../conditions.js'
+import { always, withEtcdMajority, withRestart } from '../conditions.js'
 import type { FaultSpec } from '../fault.js'
 import { etcdProgram } from '../program.js'
 import { nothing } from '../what-is-lost.js'
@@ -24,13 +24,30 @@ export const controls: readonly FaultSpec[] = [
     requires: always,
   },
   {
+    id: 'probe-path-cut',
+    title: 'Clients of the drill cut off',
+    category: 'control',
+    control: 'must-fail',
+    description: 'Only the clients of the drill lose the endpoint. Their writes fail until it is back, and the drill must detect this.',
+    victim: 'nothing',
+    mechanism: { kind: 'probe-path' },
+    inForceWhen: 'their connections are closed, and new ones lead to a port that never responds',
+    goneWhen: 'new connections lead to the endpoint',
+    lost: nothing,
+    predicted: 'probe-path-cut',
+    expects: { headline: 'writes' },
+    holdMs: 5000,
+    settleMs: 3000,
+    requires: always,
+  },
+  {
     id: 'quorum-lost',
     title: 'Quorum lost',
     category: 'control',
     control: 'must-fail',
     description: 'Most etcd members are frozen. Writes fail until one of them recovers, and the drill must detect this.',
     victim: 'as many etcd members as quorum cannot spare',
-    mechanism: { kind: 'script', script: 'freeze-process', parameters: ({ cluster }) => etcdProgram(cluster) },
+    mechanism: { kind: 'script', script: 'freeze-process', parameters: ({ cluster, machine }) => etcdProgram(cluster, machine) },
     inForceWhen: 'every etcd process on the majority of the members is in state T',
     goneWhen: 'none of them is in state T',
     lost: nothing,
@@ -40,5 +57,6 @@ export const controls: readonly FaultSpec[] = [
     holdMs: 8000,
     settleMs: 3000,
     requires: withEtcdMajority,
+    alsoRequires: [withRestart('etcd')],
   },
 ]

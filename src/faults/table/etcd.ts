@@ -1,12 +1,12 @@
 import { timingOf } from '../../config/timing.js'
 import type { Cluster } from '../../model/cluster.js'
-import { withEtcdMajority } from '../conditions.js'
+import { withEtcdMajority, withEtcdTools, withRestart } from '../conditions.js'
 import type { FaultSpec } from '../fault.js'
 import { etcdProgram } from '../program.js'
 import { component } from '../what-is-lost.js'
 import { programFault } from './program-fault.js'
 
-const etcd = { program: etcdProgram, lost: component('etcd member'), requires: withEtcdMajority }
+const etcd = { program: etcdProgram, lost: component('etcd member'), requires: withEtcdMajority, alsoRequires: [withRestart('etcd')] }
 
 /** Maximum time until a balancer detects that an API server shuts down. */
 const balancersSeeSeconds = (cluster: Cluster): number => {
@@ -54,6 +54,7 @@ export const etcdFaults: readonly FaultSpec[] = [
     parameters: (cluster) => ({ balancers_see_seconds: balancersSeeSeconds(cluster) }),
     predicted: 'etcd-leader-moved',
     ...etcd,
+    alsoRequires: [withEtcdTools],
   }),
   programFault({
     id: 'etcd-follower-kill',

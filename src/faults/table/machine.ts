@@ -30,7 +30,9 @@ const fault = ({ kind, expects, ...rest }: Entry): FaultSpec => ({
   settleMs: 2000,
   effectWithinMs: effectWithinMs[kind],
   // A host can reboot itself. Cutting its power or freezing it requires access from outside.
-  ...(kind === 'reboot' ? {} : { labOnly: true as const }),
+  ...(kind === 'reboot'
+    ? { namedOnHosts: 'a reboot ends the pods of the host without a drain, and a host that does not start needs a repair by hand' }
+    : { labOnly: true as const }),
   ...rest,
 })
 

@@ -1,8 +1,9 @@
 import type { KernelVersion } from '../../base/kernel.js'
-import { type Cluster, topologyOf, withRole } from '../../model/cluster.js'
+import { type Cluster, nodes, type Role, topologyOf, withRole } from '../../model/cluster.js'
 import { apiEndpoints } from '../../render/endpoint.js'
 import {
   dnsNameOf,
+  withAnnouncements,
   withEtcdMajority,
   withName,
   withOtherThanBalancers,
@@ -62,13 +63,23 @@ const fault = ({ drop, ...rest }: Entry): FaultSpec => ({
   expects: {},
   holdMs: 10_000,
   settleMs: 2000,
+  tools: ['nft'],
   leastKernel: (cluster) => (dropsOutgoing(drop, cluster) ? withEgress : undefined),
   ...rest,
 })
 
 const everything: Dropped = { incoming: ['all'], outgoing: ['all'] }
-const holder = { victim: 'virtual IP holder' as const, requires: withVirtualIp }
-const leader = { victim: 'etcd leader' as const, requires: withEtcdMajority }
+
+/** For faults that affect all packets of a machine with this role, including those of its pods. */
+const unlessPods =
+  (role: Role) =>
+  (cluster: Cluster): string | undefined => {
+    const machines = cluster.hosted && role === 'control-plane' ? nodes(cluster.hosted.host) : withRole(cluster, role)
+    return machines.some(({ roles }) => roles.includes('worker')) ? 'it also cuts off the pods of applications on that machine' : undefined
+  }
+
+const holder = { victim: 'virtual IP holder' as const, requires: withVirtualIp, namedOnHosts: unlessPods('balancer') }
+const leader = { victim: 'etcd leader' as const, requires: withEtcdMajority, namedOnHosts: unlessPods('etcd') }
 
 /** Packet loss, created by nftables on the affected machine. SSH is never blocked, so that the fault can be reverted. */
 export const networkFaults: readonly FaultSpec[] = [
@@ -191,6 +202,8 @@ export const networkFaults: readonly FaultSpec[] = [
       script: 'take-virtual-ip',
       parameters: ({ machine, cluster }) => ({ address: machine.address, virtual_ip: cluster.endpoint.address }),
     },
+    alsoRequires: [withAnnouncements],
+    tools: ['arping'],
     inForceWhen: 'the machine has the address, and the check for a single holder fails',
     goneWhen: 'the machine does not have the address',
   },
@@ -215,6 +228,7 @@ export const networkFaults: readonly FaultSpec[] = [
   }),
   fault({
     id: 'large-packets-lost',
+    namedOnHosts: unlessPods('control-plane'),
     title: 'Packets above 1400 bytes lost at a control plane',
     description: 'A wrong MTU on the path: handshakes succeed, but large responses never arrive.',
     victim: 'another API server',

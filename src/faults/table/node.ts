@@ -1,5 +1,7 @@
+import type { Cluster } from '../../model/cluster.js'
+import type { Condition } from '../../model/condition.js'
 import { hasCoredns, hasKubeProxy } from '../../model/node.js'
-import { type Condition, withWorkers } from '../conditions.js'
+import { withWorkers } from '../conditions.js'
 import type { FaultSpec } from '../fault.js'
 import { programs } from '../program.js'
 import { component } from '../what-is-lost.js'
@@ -11,6 +13,9 @@ const withKubeProxy: Condition = {
   holds: (cluster) => withWorkers.holds(cluster) && hasKubeProxy(cluster),
   otherwise: 'the cluster has no workers, or kube-proxy is not enabled',
 }
+
+const ownUnit = ({ observed }: Cluster): string | undefined =>
+  observed && 'with some systemd units, all containers of the node end with containerd'
 
 /** Programs of nodes, and DNS. */
 export const nodeFaults: readonly FaultSpec[] = [
@@ -28,6 +33,7 @@ export const nodeFaults: readonly FaultSpec[] = [
   }),
   programFault({
     id: 'containerd-kill',
+    namedOnHosts: ownUnit,
     title: 'containerd of a worker killed',
     description: 'Containers keep running, because their shims do.',
     victim: 'worker',
@@ -40,6 +46,7 @@ export const nodeFaults: readonly FaultSpec[] = [
   }),
   programFault({
     id: 'containerd-stop',
+    namedOnHosts: ownUnit,
     title: 'containerd of a worker stopped',
     description: 'No container can start on that node. Running containers continue.',
     victim: 'worker',
@@ -85,6 +92,7 @@ export const nodeFaults: readonly FaultSpec[] = [
     predicted: 'nothing',
     expects: { also: { 'pod to Service to pod': 'nothing' } },
     requires: withCoredns,
+    namedOnHosts: 'applications cannot resolve any name meanwhile',
     holdMs: 12_000,
   }),
 ]

@@ -1,7 +1,7 @@
 import { hasEtcdPod } from '../../model/cluster.js'
-import { apiServerUrl } from '../../render/endpoint.js'
+import { apiServerPort } from '../../render/endpoint.js'
 import { etcdDataDir } from '../../render/etcd.js'
-import { withControlPlaneMachines, withStackedEtcd } from '../conditions.js'
+import { withControlPlaneMachines, withEtcdTools, withStackedEtcd } from '../conditions.js'
 import type { FaultContext, FaultSpec, ScriptParameters } from '../fault.js'
 import { nothing } from '../what-is-lost.js'
 
@@ -17,9 +17,9 @@ const common = {
   namedOnHosts: 'it slows down every client of the API',
 } as const
 
-const stormParameters = ({ id, machine, victims }: FaultContext): ScriptParameters => ({
+const stormParameters = ({ id, cluster, machine, victims }: FaultContext): ScriptParameters => ({
   unit: `quorate-lists-${id}`,
-  server: apiServerUrl(machine),
+  server: `https://${machine.address}:${cluster.observed?.machines[machine.name]?.apiServer?.port ?? apiServerPort}`,
   parallel: 50,
   most_requests: 100_000,
   most_seconds: 60,
@@ -52,6 +52,7 @@ export const overloadFaults: readonly FaultSpec[] = [
     inForceWhen: 'each member reports that a write to its log takes 50 ms or more',
     goneWhen: 'their control groups have no limit for the disk',
     requires: withStackedEtcd,
+    alsoRequires: [withEtcdTools],
   },
   {
     ...common,
@@ -59,6 +60,7 @@ export const overloadFaults: readonly FaultSpec[] = [
     title: 'Storm of lists on all API servers',
     description: 'A client without a cache keeps 50 expensive lists open on each API server.',
     mechanism: { kind: 'script', script: 'storm-of-lists', parameters: stormParameters },
+    tools: ['curl'],
     inForceWhen: 'each API server has answered lists of the storm, and further ones are sent',
     goneWhen: 'the client has ended',
     requires: withControlPlaneMachines,

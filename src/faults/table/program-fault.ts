@@ -1,4 +1,4 @@
-import type { Cluster } from '../../model/cluster.js'
+import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import type { FaultSpec, ScriptParameters } from '../fault.js'
 import type { Program } from '../program.js'
 
@@ -21,7 +21,7 @@ const scripts = {
 type Entry = Omit<FaultSpec, 'category' | 'mechanism' | 'inForceWhen' | 'goneWhen' | 'holdMs' | 'settleMs' | 'expects'> & {
   /** The script in guest/faults/. */
   script: keyof typeof scripts
-  program: Program | ((cluster: Cluster) => Program)
+  program: Program | ((cluster: Cluster, machine: MachineSpec) => Program)
   /** The signal of kill-process. Default KILL. */
   signal?: 'KILL' | 'TERM'
   parameters?: (cluster: Cluster) => ScriptParameters
@@ -33,8 +33,8 @@ export const programFault = ({ script, program, signal = 'KILL', parameters, ...
   mechanism: {
     kind: 'script',
     script,
-    parameters: ({ cluster }) => ({
-      ...(typeof program === 'function' ? program(cluster) : program),
+    parameters: ({ cluster, machine }) => ({
+      ...(typeof program === 'function' ? program(cluster, machine) : program),
       ...(script === 'kill-process' ? { signal } : {}),
       ...parameters?.(cluster),
     }),

@@ -1,5 +1,5 @@
 import { etcdConfigPath } from '../../render/etcd.js'
-import { withEtcdMajority } from '../conditions.js'
+import { withEtcdMajority, withEtcdTools } from '../conditions.js'
 import type { FaultContext, FaultSpec, ScriptParameters } from '../fault.js'
 import { component, nothing } from '../what-is-lost.js'
 
@@ -15,6 +15,8 @@ const common = {
   holdMs: 10_000,
   expects: { redundancyMs: 180_000 },
   requires: withEtcdMajority,
+  alsoRequires: [withEtcdTools],
+  namedOnHosts: 'it changes the data or the disk of an etcd member, and a failed revert needs a repair by hand',
 } as const
 
 /**

@@ -5,8 +5,8 @@ export const drillRunCodes = {
     title: 'Drill not confirmed',
     message: 'a drill on existing hosts needs the name of the cluster, {cluster}, but got {given}',
     remedy: 'type the name when asked, or add --yes {cluster}',
-    explain: `In a lab, a drill affects only machines that quorate created. On existing hosts it kills processes, interrupts
-networks and fills disks that others may use. It therefore starts only after you confirm the name of the
+    explain: `In a lab, a drill affects only machines that quorate created. On existing hosts it kills processes and interrupts
+networks that others use. It therefore starts only after you confirm the name of the
 cluster.
 
 To see which machines are affected:

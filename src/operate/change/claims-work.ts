@@ -19,9 +19,10 @@ const everyMs = 500
 
 /** Options to observe a running cluster. Throws cluster-not-built if this computer has no keys for it. */
 export const observing = async (session: Session): Promise<ObserveOptions> => {
-  const { pki, connections, cluster, fleet, ctx } = session
-  if (!pki || !connections) throw problemError('cluster-not-built', { cluster: cluster.name })
-  const tls = { adminTls: await pki.adminTls(), etcdTls: await pki.etcdTls(cluster) }
+  const { pki, credentials, connections, cluster, fleet, ctx } = session
+  if (!credentials || !connections) throw problemError('cluster-not-built', { cluster: cluster.name })
+  // The authorities may have changed since the session was opened.
+  const tls = { adminTls: (await pki?.adminTls()) ?? credentials.api, etcdTls: (await pki?.etcdTls(cluster)) ?? credentials.etcd }
   return { cluster, fleet, connections, ...tls, ...(ctx.signal ? { signal: ctx.signal } : {}) }
 }
 

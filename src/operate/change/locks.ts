@@ -57,7 +57,7 @@ export const changing = async <T>(
  * computer (`changing`). Lab machines are accessible only from this computer. If the lock is lost, the signal of the work is aborted with the
  * problem as its reason, and the fleet of the target sends no further command, except with `mustUndo`: then the work reverts its own changes.
  */
-const onHosts = async <T, O extends VerbOptions>(
+export const onHosts = async <T, O extends VerbOptions>(
   verb: string,
   { cluster, lab, fleet, state }: Target,
   options: O,

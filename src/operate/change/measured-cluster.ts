@@ -8,17 +8,24 @@ import type { Session } from '../access/session.js'
 
 /** Converts the cluster of a session for `measureDuring`. Throws cluster-not-built if this computer has no keys for it, and probe-invalid. */
 export const measuredCluster = async (
-  { cluster, fleet, pki, connections, excused }: Pick<Session, 'cluster' | 'fleet' | 'pki' | 'connections' | 'excused'>,
+  {
+    cluster,
+    fleet,
+    pki,
+    credentials,
+    connections,
+    excused,
+  }: Pick<Session, 'cluster' | 'fleet' | 'pki' | 'credentials' | 'connections' | 'excused'>,
   lab: Lab | undefined,
   probes?: readonly string[],
 ): Promise<MeasuredCluster> => {
-  if (!pki || !connections) throw problemError('cluster-not-built', { cluster: cluster.name })
+  if (!credentials || !connections) throw problemError('cluster-not-built', { cluster: cluster.name })
   return {
     cluster: withoutMachines(cluster, excused?.workers ?? []),
     fleet,
     connections,
     probes: parseProbes(probes),
-    adminTls: await pki.adminTls(),
+    adminTls: (await pki?.adminTls()) ?? credentials.api,
     ...(lab ? { network: lab.paths.namespace, cgroups: mountedCgroups(lab.paths.cgroup) } : {}),
   }
 }

@@ -25,9 +25,9 @@ export type { BackupMade }
  */
 export const createBackup = async (file: string | undefined, request: BackupRequest): Promise<BackupMade> => {
   const target = await findTarget(file, request.emit)
-  if (target.cluster.etcd.external) throw problemError('etcd-is-external', { cluster: target.cluster.name })
+  if (target.cluster.etcd.external && !target.cluster.observed) throw problemError('etcd-is-external', { cluster: target.cluster.name })
   return withSession(target, request, async (session) => {
-    if (!target.lab) await requireCurrent(target)
+    if (!target.lab && !target.cluster.observed) await requireCurrent(target)
     return saveBackup(session, request.to, request)
   })
 }

@@ -7,9 +7,9 @@ import type { VerbOptions } from '../options.js'
 
 /** Compares a running cluster with the CIS Kubernetes Benchmark. Throws cluster-not-built, lab-not-running. */
 export const checkCis = (file: string | undefined, options: VerbOptions): Promise<CisReport> =>
-  withReader(file, options, async ({ cluster, fleet, pki, connections }, target) => {
+  withReader(file, options, async ({ cluster, fleet, credentials, connections }, target) => {
     await requireRunning(target, 'check --cis NAME')
-    if (!pki || !connections) throw problemError('cluster-not-built', { cluster: cluster.name })
-    const { ca } = await pki.adminTls()
+    if (!credentials || !connections) throw problemError('cluster-not-built', { cluster: cluster.name })
+    const { ca } = credentials.api
     return judgeCis(await observeCis({ cluster, ca, machine: (name) => fleet.machine(name), connections, signal: options.signal }))
   })

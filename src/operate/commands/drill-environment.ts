@@ -8,10 +8,15 @@ import { apiServerSource, memberSource } from '../../drill/final-state.js'
 import { predictFault } from '../../drill/predict.js'
 import { compareStores } from '../../etcd/hashes.js'
 import { openFault } from '../../faults/inject/open-fault.js'
+import type { HostsNow } from '../../faults/on-hosts.js'
 import type { DrillScope } from '../../faults/scope.js'
-import type { Kernels } from '../../faults/table.js'
+import { faultTable, type Kernels } from '../../faults/table.js'
 import { undoOpenFaults } from '../../faults/undo-open.js'
+import { guestScript } from '../../machine/guest-script.js'
+import type { CheckResult } from '../../model/check.js'
 import { balancers, type Cluster, hasVirtualIp } from '../../model/cluster.js'
+import { withLogins } from '../../model/condition.js'
+import { dnsNodes } from '../../probes/samplers/roles.js'
 import { namespaceOf, newRun } from '../../probes/start-clients.js'
 import { startMeasurement } from '../../probes/start-measurement.js'
 import type { ComputerFacts } from '../../report/drill-report.js'
@@ -35,11 +40,19 @@ const computerFacts = async (lab: boolean): Promise<ComputerFacts> => {
   }
 }
 
-/** Without the machines that do not respond. */
-const kernelsOf = async ({ cluster, fleet, lab }: DrillScope): Promise<Kernels> => {
-  if (lab) return { 'this computer': release() }
-  const asked = cluster.machines.map(async ({ name }) => [name, (await fleet.machine(name).exec(['uname', '-r'])).stdout.trim()] as const)
-  return Object.fromEntries((await Promise.allSettled(asked)).flatMap((one) => (one.status === 'fulfilled' ? [one.value] : [])))
+/** The kernels of the machines, and the tools of faults that they lack. Without the machines that do not respond. */
+const inspect = async ({ cluster, fleet, lab }: DrillScope): Promise<{ kernels: Kernels } & Pick<HostsNow, 'lacking'>> => {
+  if (lab) return { kernels: { 'this computer': release() } }
+  const script = guestScript('faults/lacking-tools.sh', { tools: [...new Set(faultTable.flatMap(({ tools = [] }) => tools))].join(' ') })
+  const asked = withLogins(cluster).machines.map(async ({ name }) => {
+    const [kernel = '', ...tools] = (await fleet.machine(name).sh(script)).stdout.trim().split('\n')
+    return { name, kernel, tools }
+  })
+  const seen = (await Promise.allSettled(asked)).flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []))
+  return {
+    kernels: Object.fromEntries(seen.map(({ name, kernel }) => [name, kernel])),
+    lacking: Object.fromEntries(seen.map(({ name, tools }) => [name, tools])),
+  }
 }
 
 const registryOf = (cluster: Cluster): string => cluster.etcd.external?.prefix ?? '/registry'
@@ -52,16 +65,21 @@ export const drillEnvironment = async (session: Session, scope: DrillScope, prob
   const { connections } = measured
   const run = newRun()
   const namespace = namespaceOf(run)
+  const { kernels, ...tools } = await inspect(scope)
   return {
     cluster,
     timing: session.ctx.timing,
     computer: await computerFacts(lab !== undefined),
-    kernels: await kernelsOf(scope),
+    kernels,
+    ...(lab ? {} : { hostsNow: async () => ({ ...tools, dns: await dnsNodes(connections.anyServer).catch(() => []) }) }),
     suspendedMs,
     mayHold: hasVirtualIp(cluster) ? balancers(cluster).map((m) => m.name) : [],
     predict: (spec) => predictFault(spec, cluster),
     check: (only) => checkCluster({ ...looking, ...(only ? { only } : {}) }),
-    waitForClaims: (deadlineMs, signal) => waitForClaims({ ...looking, signal }, { deadlineMs, everyMs: claimsEveryMs }),
+    waitForClaims: (deadlineMs, signal, excused) => {
+      const accepts = ({ id, verdict }: CheckResult): boolean => verdict === 'True' || excused?.has(id) === true
+      return waitForClaims({ ...looking, signal }, { deadlineMs, everyMs: claimsEveryMs, accepts })
+    },
     open: (spec, victims, options) => openFault(spec, victims, { ...scope, ...options }),
     measure: (sink, signal) => startMeasurement(measured, run, sink, signal),
     finalSources: (prefix) => [

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
+import { reasonOf } from '../../base/reason.js'
 import { type DrillResult, runDrill } from '../../drill/drill.js'
 import { requireConfirmation } from '../../drill/guard.js'
 import { type JudgedRun, judgeRun } from '../../drill/judge-run.js'
@@ -22,7 +23,7 @@ import { openSession } from '../access/session.js'
 import { findRunning, withSession } from '../access/target.js'
 import type { Outcome } from '../change/command.js'
 import type { Context } from '../change/context.js'
-import { changing, withHostCluster } from '../change/locks.js'
+import { changing, onHosts, withHostCluster } from '../change/locks.js'
 import { change } from '../change/path.js'
 import { raisePriority } from '../change/raise-priority.js'
 import type { ChangeOptions, ProbeOptions, VerbOptions } from '../options.js'
@@ -147,6 +148,12 @@ const removeNamespaces = async ({ cluster, state }: Target, options: VerbOptions
     emit({ type: 'note', level: 'info', text: `removed the Kubernetes namespace ${name} of an interrupted command` })
 }
 
+/** A killed drill leaves the file of its lock on the hosts. Taking the lock and releasing it removes the file, unless its owner is alive. */
+const removeHostLock = (target: Target, options: VerbOptions): Promise<void> =>
+  onHosts('heal', target, options, async () => undefined, { mustUndo: true }).catch((error: unknown) => {
+    options.emit({ type: 'note', level: 'warning', text: `the lock in /run/quorate stays on the hosts: ${reasonOf(error)}` })
+  })
+
 /**
  * Reverts all faults that drills left open on any machine, and removes the Kubernetes namespaces of killed measurements. Throws cluster-locked
  * while a drill from this computer is running.
@@ -157,6 +164,7 @@ export const heal = async (file: string | undefined, options: ChangeOptions): Pr
   const work = async (): Promise<UndoneFault[]> => {
     const undone = await undoOpenFaults(scope).finally(() => scope.fleet.close())
     await removeNamespaces(target, options)
+    if (target.cluster.observed) await removeHostLock(target, options)
     return undone
   }
   const healed = await changing('heal', withHostCluster(target), options, work, (found) => ({ ok: true, changed: found.length }))

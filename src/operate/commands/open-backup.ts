@@ -82,6 +82,7 @@ export const openFor = async (backup: string, options: SnapshotOptions & BackupK
       ? await unpackSnapshot(content, { from: backup, name, snapshotPath }, ofSnapshot, options)
       : await unpack(content, await decrypterFor(options, stateRoot()), { name, snapshotPath })
     const { manifest } = contents
+    if (manifest.observed) throw problemError('backup-of-observed-cluster', { name })
     const target = ofSnapshot ?? (await choose.ofBackup(contents))
     const { cluster, state } = target
     if (cluster.etcd.external) throw problemError('etcd-is-external', { cluster: cluster.name })

@@ -1,8 +1,10 @@
 import { reasonOf } from '../../base/reason.js'
+import { notApplicableTo } from '../../check/claims.js'
 import { confirmCluster, examineCluster } from '../../check/run-checks.js'
 import type { Machine } from '../../machine/machine.js'
-import type { CheckResult } from '../../model/check.js'
+import type { CheckResult, NotApplicable } from '../../model/check.js'
 import type { Cluster } from '../../model/cluster.js'
+import { withLogins } from '../../model/condition.js'
 import type { Observed } from '../../model/observed.js'
 import { setAsideOn } from '../../observe/set-aside.js'
 import type { Session } from '../access/session.js'
@@ -19,7 +21,7 @@ const setAsideMs = 3000
 const logIn = async ({ cluster, fleet, ctx: { signal } }: Session): Promise<void> => {
   if (fleet.isLab) return
   const options = { timeoutMs: loginMs, ...(signal ? { signal } : {}) }
-  await Promise.allSettled(cluster.machines.map(({ name }) => fleet.machine(name).exec(['true'], options)))
+  await Promise.allSettled(withLogins(cluster).machines.map(({ name }) => fleet.machine(name).exec(['true'], options)))
 }
 
 /** Asks only the machines that have just responded, and briefly, because status is most needed when machines or disks fail. */
@@ -39,22 +41,39 @@ export const lookForSetAside = async (
   return { items: found.flat(), unknown }
 }
 
+const advice = 'quorate only observes this cluster. Repair it with your own tools, or take it over first: quorate adopt'
+
+/** The remedies of problems name commands that an observed cluster refuses. */
+const withAdvice = (results: readonly CheckResult[]): CheckResult[] =>
+  results.map((one) => (one.verdict === 'False' ? { ...one, notes: [advice] } : one))
+
 /** Observes everything once, each machine at its own address. What could not be observed is absent. */
 export const status = (
   file: string | undefined,
   { withoutSetAside, ...options }: VerbOptions & { withoutSetAside?: boolean },
-): Promise<{ cluster: Cluster; observed: Observed; checks: CheckResult[]; setAside?: Omit<SetAsideList, 'cluster'> }> =>
+): Promise<{
+  cluster: Cluster
+  observed: Observed
+  checks: CheckResult[]
+  notApplicable?: NotApplicable[]
+  setAside?: Omit<SetAsideList, 'cluster'>
+}> =>
   withReader(file, options, async (session) => {
     await logIn(session)
     const { observed, results } = await examineCluster(await observing(session))
-    const seen = { cluster: session.cluster, observed, checks: [...(await checkRestore(session.state)), ...results] }
+    const { cluster } = session
+    const seen = { cluster, observed, checks: [...(await checkRestore(session.state)), ...results] }
+    // quorate has set nothing aside on machines that it only observes.
+    if (cluster.observed) return { cluster, observed, checks: withAdvice(results), notApplicable: notApplicableTo(cluster) }
     if (withoutSetAside) return seen
     return { ...seen, setAside: await lookForSetAside((name) => session.fleet.machine(name), observed, options.signal) }
   })
 
 /** Evaluates every claim about the cluster. Claims that do not hold are checked twice before they are reported. */
-export const check = (file: string | undefined, options: VerbOptions): Promise<CheckResult[]> =>
+export const check = (file: string | undefined, options: VerbOptions): Promise<(CheckResult | NotApplicable)[]> =>
   withReader(file, options, async (session) => {
     await logIn(session)
-    return [...(await checkRestore(session.state)), ...(await confirmCluster(await observing(session)))]
+    const { cluster, state } = session
+    const results = await confirmCluster(await observing(session))
+    return cluster.observed ? [...withAdvice(results), ...notApplicableTo(cluster)] : [...(await checkRestore(state)), ...results]
   })

@@ -13,7 +13,7 @@ import {
   type Manifest,
   snapshotName,
 } from '../../backup/manifest.js'
-import { pack } from '../../backup/pack.js'
+import { type Contents, pack } from '../../backup/pack.js'
 import { openPlace, stoppable } from '../../backup/place.js'
 import { besideOf, removeAbandoned } from '../../base/atomic-file.js'
 import { sha256 } from '../../base/sha256.js'
@@ -34,6 +34,7 @@ import { authorityDigest } from '../../render/identity.js'
 import type { Session } from '../access/session.js'
 import { describeChange, newestVersion, readApplied, readIntended } from '../state/applied.js'
 import { type StateDir, stateRoot } from '../state/state.js'
+import { readObservedFiles } from './observed-files.js'
 
 export interface BackupMade {
   name: string
@@ -54,7 +55,7 @@ export const saveBackup = async (session: Session, to: string, keys: BackupKeys,
   const snapshotPath = besideOf(join(session.state.dir, 'backup'))
   await removeAbandoned(join(session.state.dir, 'backup'))
   try {
-    const { manifest, texts } = await collect(session, snapshotPath)
+    const { manifest, texts } = await (session.cluster.observed ? collectObserved : collect)(session, snapshotPath)
     const file = name ?? backupName(manifest)
     const bytes = await place.write(file, stoppable(await pack(manifest, texts, snapshotPath, encrypter), session.ctx.signal))
     return { name: file, place: place.name, bytes, manifest, ms: performance.now() - startedMs, ...(keyFile ? { keyFile } : {}) }
@@ -91,10 +92,46 @@ const describeStore = async (client: EtcdClient, status: EtcdStatus, signal: Abo
   return { version, etcd: { revision, hash, compactRevision, objects: count } }
 }
 
-const collect = async (
-  { cluster, ctx, state }: Session,
-  snapshotPath: string,
-): Promise<{ manifest: Manifest; texts: Record<string, string> }> => {
+interface Collected {
+  manifest: Manifest
+  texts: Contents
+}
+
+const takeSnapshot = (ctx: Session['ctx'], path: string) => {
+  const onProgress = (done: number, total: number): void => ctx.emit({ type: 'step.progress', step: 'backup', done, total, unit: 'bytes' })
+  return saveAndDescribe(ctx, path, { onProgress, durable: false }, describeStore)
+}
+
+const manifestOf = (
+  head: Pick<Manifest, 'cluster' | 'authority' | 'at' | 'place' | 'observed'>,
+  kubernetes: string,
+  { saved, description }: Awaited<ReturnType<typeof takeSnapshot>>,
+  texts: Contents,
+): Manifest => {
+  const digests = Object.entries(texts).map(([name, text]) => [name, { bytes: Buffer.byteLength(text), sha256: sha256(text) }])
+  return {
+    v: 1,
+    ...head,
+    versions: { quorate: packageVersion, kubernetes, etcd: description.version },
+    etcd: { ...description.etcd, machine: saved.machine },
+    files: { ...Object.fromEntries(digests), [snapshotName]: { bytes: saved.bytes, sha256: saved.fileSha256 } },
+  }
+}
+
+/** This computer has neither a cluster file nor the keys of an observed cluster, so its machines supply them. */
+const collectObserved = async (session: Session, snapshotPath: string): Promise<Collected> => {
+  const { cluster, ctx, state, credentials } = session
+  if (!credentials || ctx.etcd.length === 0) throw problemError('etcd-is-external', { cluster: cluster.name })
+  const at = new Date().toISOString()
+  const snapshot = await takeSnapshot(ctx, snapshotPath)
+  // After the snapshot, so that they include a key of Secrets that was added meanwhile.
+  const texts = await readObservedFiles(session)
+  const kubernetes = await (await ctx.api(2000))?.version().catch(() => undefined)
+  const head = { cluster: cluster.name, authority: authorityDigest(credentials.api.ca), at, place: state.place, observed: true as const }
+  return { manifest: manifestOf(head, kubernetes ?? cluster.kubernetesVersion, snapshot, texts), texts }
+}
+
+const collect = async ({ cluster, ctx, state }: Session, snapshotPath: string): Promise<Collected> => {
   const { emit } = ctx
   const begun = await readIntended(state)
   // Users may depend on a cluster whose first build was not completed.
@@ -105,9 +142,8 @@ const collect = async (
     emit({ type: 'note', level: 'warning', text })
   }
   const at = new Date().toISOString()
-  const onProgress = (done: number, total: number): void => emit({ type: 'step.progress', step: 'backup', done, total, unit: 'bytes' })
   const secretKeys = sharedText(await readEncryption(state.pki))
-  const { saved: snapshot, description } = await saveAndDescribe(ctx, snapshotPath, { onProgress, durable: false }, describeStore)
+  const snapshot = await takeSnapshot(ctx, snapshotPath)
   if (secretKeys !== sharedText(await readEncryption(state.pki))) throw problemError('keys-changed-during-backup')
   const [authorities, leaves, flags] = await Promise.all([
     exportAuthorities(state.pki),
@@ -123,17 +159,8 @@ const collect = async (
     ...(secretKeys ? { [encryptionName]: secretKeys } : {}),
     ...flags,
   }
-  const digests = Object.entries(texts).map(([name, text]) => [name, { bytes: Buffer.byteLength(text), sha256: sha256(text) }])
-  const manifest: Manifest = {
-    v: 1,
-    cluster: cluster.name,
-    authority: authorityDigest(authorities['ca.crt'] ?? ''),
-    at,
-    place: state.place,
-    versions: { quorate: packageVersion, kubernetes: newestVersion(applied, begun), etcd: description.version },
-    etcd: { ...description.etcd, machine: snapshot.machine },
-    files: { ...Object.fromEntries(digests), [snapshotName]: { bytes: snapshot.bytes, sha256: snapshot.fileSha256 } },
-  }
+  const head = { cluster: cluster.name, authority: authorityDigest(authorities['ca.crt'] ?? ''), at, place: state.place }
+  const manifest = manifestOf(head, newestVersion(applied, begun), snapshot, texts)
   return { manifest, texts }
 }
 

@@ -1,6 +1,7 @@
 import { type Cluster, type MachineSpec, workers } from '../../model/cluster.js'
+import { withLogins } from '../../model/condition.js'
 import { fromProbePod } from '../samplers/in-cluster.js'
-import type { Ask } from '../samplers/in-cluster-script.js'
+import { type Ask, onNodeScript } from '../samplers/in-cluster-script.js'
 import type { Agent } from '../samplers/request-agents.js'
 import type { Probe } from './probe.js'
 
@@ -9,7 +10,7 @@ const mostSenders = 3
 
 /** Workers of different zones come first. */
 const sendersOf = (cluster: Cluster): MachineSpec[] => {
-  const all = workers(cluster)
+  const all = workers(withLogins(cluster))
   const firstOfZone = all.filter((machine) => all.find(({ zone }) => zone === machine.zone) === machine)
   return [...new Set([...firstOfZone, ...all])].slice(0, mostSenders)
 }
@@ -27,11 +28,13 @@ export const askOf = ({ protocol, port, authority, path }: Probe, address: strin
   expect: '^HTTP/1\\.[01] [23]\\d\\d',
 })
 
-/** Agents that send requests to the cluster IPs of Services, as other pods do. */
+/** Agents that send requests to the cluster IPs of Services, as other pods do. Without test pods, they send from the workers. */
 export const serviceAgents = (cluster: Cluster, probes: readonly (Probe & { clusterIp: string })[], intervalMs: number): Agent[] => {
   if (probes.length === 0) return []
   const keyOf = (position: number): string => `application${position}`
-  const script = fromProbePod(probes.map((probe, i) => askOf(probe, probe.clusterIp, keyOf(i), intervalMs)))
+  const script = (cluster.observed ? onNodeScript : fromProbePod)(
+    probes.map((probe, i) => askOf(probe, probe.clusterIp, keyOf(i), intervalMs)),
+  )
   const classes = probes.map(({ url }, i) => ({ key: keyOf(i), probe: url, intervalMs }))
   return sendersOf(cluster).map(({ name }) => ({ machine: name, classes, script: () => script }))
 }

@@ -1,6 +1,7 @@
 import { type Socket, connect as tcpConnect } from 'node:net'
 import { type SecureContext, type TLSSocket, connect as tlsConnect } from 'node:tls'
 import { monotonicMs } from '../../base/clock.js'
+import type { Path } from './path.js'
 import type { ServerAddress } from './protocol.js'
 
 /** The stage that a request reached. Before `send`, the server cannot have received any of it. */
@@ -55,6 +56,7 @@ export interface Server {
   addresses: readonly ServerAddress[]
   context: SecureContext
   serverName: string
+  path?: Path
 }
 
 /** Opens a TCP connection with its own deadline. Without it, the kernel's SYN retries would make an outage of 3 s look like 7 s. */
@@ -86,7 +88,7 @@ const nextAddress = new WeakMap<Server, number>()
  */
 export const openTls = async (server: Server, protocol: Protocol, limits: Limits): Promise<TLSSocket> => {
   const at = nextAddress.get(server) ?? 0
-  const address = server.addresses[at % server.addresses.length]
+  const address = server.path?.detour ?? server.addresses[at % server.addresses.length]
   if (!address) throw new Failure('connect', 'no address')
   try {
     return await openAt(server, address, protocol, limits)
@@ -99,8 +101,15 @@ export const openTls = async (server: Server, protocol: Protocol, limits: Limits
 
 const openAt = async (server: Server, address: ServerAddress, protocol: Protocol, { connectMs, untilMs }: Limits): Promise<TLSSocket> => {
   const raw = await openTcp(address, Math.max(1, Math.min(connectMs, untilMs - monotonicMs())))
+  const detour = server.path?.detour
+  if (detour && detour.port !== address.port) {
+    // The path was cut while this connection was opened.
+    raw.destroy()
+    throw new Failure('connect', 'reset')
+  }
   return await new Promise((resolve, reject) => {
     const socket = tlsConnect({ socket: raw, secureContext: server.context, servername: server.serverName, ALPNProtocols: [protocol] })
+    server.path?.follow(socket)
     const fail = (cause: string): void => {
       clearTimeout(timer)
       for (const one of [socket, raw]) {

@@ -5,6 +5,7 @@ import { AtWork } from './at-work.js'
 import { type Client, keptConnections, newConnection, type Patience } from './clients.js'
 import type { Server } from './connect.js'
 import { Http2Client } from './http2.js'
+import { Path } from './path.js'
 import type { ClassHead, Line, LoadClientConfig, Rates, Target } from './protocol.js'
 import { reader, readOnce } from './reader.js'
 import { SampleBuffer } from './sample-buffer.js'
@@ -32,6 +33,8 @@ const readPath = '/api/v1/namespaces/default'
  * Runs all classes of one load client on their schedule and reports the results. Starts at once and continues while sets of objects change.
  */
 export class Probing {
+  /** To the endpoint. */
+  readonly path = new Path()
   readonly #stalls = new Stalls(leastStallMs)
   readonly #schedule = new Schedule(this.#stalls)
   readonly #buffer = new SampleBuffer(this.#stalls)
@@ -54,7 +57,7 @@ export class Probing {
     const patience: Patience = deadlines
     const { totalMs } = deadlines
     const serverOf = ({ addresses }: Target): Server => ({ addresses, context, serverName: config.serverName })
-    const endpoint = serverOf(config.endpoint)
+    const endpoint = { ...serverOf(config.endpoint), path: this.path }
     const direct = config.apiServers.map((one) => ({ name: one.name, server: serverOf(one) }))
     const head = (key: string, probe: ProbeClass, rate: keyof Rates, server?: string): ClassHead => {
       const one = this.#follow(rate, { key, probe, intervalMs: 0, ...(server === undefined ? {} : { server }) })
@@ -161,6 +164,7 @@ export class Probing {
     this.#report()
     this.#reportOwn()
     for (const one of [...this.#clients, ...this.#watchers, this.#work]) one.close()
+    this.path.mend()
     this.#stalls.close()
   }
 

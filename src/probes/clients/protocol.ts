@@ -87,6 +87,8 @@ export type Order =
   | { do: 'end-set'; openWithinMs: number }
   /** The response is `classes`, with the new intervals. */
   | { do: 'rates'; rates: Rates }
+  /** Cuts or mends the path to the endpoint. The response is `cut`. */
+  | { do: 'path'; cut: boolean }
   | { do: 'stop' }
 
 /** The key of the class, then the sample. */
@@ -96,6 +98,7 @@ export type SampleRow = [key: string, ...SampleFields]
 export type Line =
   | { classes: ClassHead[] }
   | { set: string; prefix: string }
+  | { cut: boolean }
   | { s: SampleRow[] }
   | { op: Operation }
   | { w: WatchEvent }

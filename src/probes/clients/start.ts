@@ -22,6 +22,8 @@ export interface LoadClient {
   readonly pid: number
   /** Changes the intervals of all classes. */
   setRates(rates: Rates): Promise<void>
+  /** Cuts or mends the way of all classes to the endpoint. */
+  cutPath(isCut: boolean): Promise<void>
   /** Starts a new set of keys for the history. Resolves with their prefix when operations have started. */
   beginSet(set: string): Promise<{ prefix: string }>
   /**
@@ -99,6 +101,9 @@ class Handle {
       pid: this.child.pid ?? 0,
       setRates: async (rates) => {
         await this.#order({ do: 'rates', rates }, (one) => 'classes' in one)
+      },
+      cutPath: async (cut) => {
+        await this.#order({ do: 'path', cut }, (one) => 'cut' in one)
       },
       ended: this.ended,
       beginSet: async (set) => {

@@ -6,6 +6,7 @@ import { probeName, probeNamespace, probePort } from '../../render/probe.js'
 import { rateAt } from '../pace.js'
 import type { ProbeClass } from '../samples.js'
 import { dnsAnswered, dnsQuery } from './dns-query.js'
+import type { NodeReach } from './from-nodes.js'
 import { type Ask, inClusterScript, onNodeScript } from './in-cluster-script.js'
 import type { Agent } from './request-agents.js'
 
@@ -89,3 +90,14 @@ export const podAgents = (cluster: Cluster, pace: number, asks: () => readonly A
     return [...(hasProbe ? [ofPod] : []), ...ofNode].map((kind) => ({ ...kind, machine: machine.name }))
   })
 }
+
+/** The agents of a cluster without test pods, in the networks of its workers. */
+export const nodeAgents = ({ senders }: NodeReach, pace: number, asks: () => readonly Ask[] | undefined): Agent[] =>
+  senders.map(({ machine, keys }) => ({
+    machine,
+    classes: keys.map((key) => ({ key, probe: key === 'dns' ? 'DNS' : 'Service from a node', intervalMs: intervalOf(key, pace) })),
+    script: () => {
+      const own = asks()?.filter(({ key }) => keys.some((wanted) => wanted === key))
+      return own?.length ? onNodeScript(own) : undefined
+    },
+  }))

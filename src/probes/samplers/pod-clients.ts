@@ -1,13 +1,18 @@
 import { until } from '../../base/until.js'
 import type { MeasuredCluster } from '../measured-cluster.js'
-import { asksOf, podAgents } from './in-cluster.js'
+import type { NodeReach } from './from-nodes.js'
+import { asksOf, nodeAgents, podAgents } from './in-cluster.js'
 import type { Ask } from './in-cluster-script.js'
 import { type InClusterSampler, runAgents } from './request-agents.js'
 
-/** Starts clients in the network of a pod on each worker, at a pace of pace.ts. Does nothing without workers. Never throws. */
+/**
+ * Starts clients in the network of a pod on each worker, or with `reach` in that of the workers, at a pace of pace.ts. Does nothing without
+ * workers. Never throws.
+ */
 export const startPodClients = (
   access: Pick<MeasuredCluster, 'cluster' | 'fleet' | 'connections'>,
   pace: number,
+  reach?: NodeReach,
 ): InClusterSampler & { pace: number } => {
   const { cluster, connections } = access
   const over = new AbortController()
@@ -21,10 +26,7 @@ export const startPodClients = (
     },
     () => undefined,
   )
-  const agents = runAgents(
-    access,
-    podAgents(cluster, pace, () => asks),
-  )
+  const agents = runAgents(access, reach ? nodeAgents(reach, pace, () => asks) : podAgents(cluster, pace, () => asks))
   const stop = (): void => {
     over.abort()
     agents.stop()

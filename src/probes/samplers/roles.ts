@@ -41,15 +41,17 @@ const proxiesOf = ({ cluster, owners }: RoleSources): string[] => {
 }
 
 const behindEndpoint = async (sources: RoleSources): Promise<string | undefined> => {
+  // Without the counters, any API server is as good as another.
+  if (sources.cluster.observed) return undefined
   const asked = proxiesOf(sources).map((name) => haproxyStat(sources.fleet.machine(name), 2000).catch(() => ''))
   return busiestServer(await Promise.all(asked))
 }
 
 type Pod = KubernetesObject & { spec?: { nodeName?: string } }
 
-const dnsNodes = async (anyServer: FirstAnswer): Promise<string[]> => {
+export const dnsNodes = async (anyServer: FirstAnswer): Promise<string[]> => {
   const path = '/api/v1/namespaces/kube-system/pods'
-  const call = { labelSelector: 'k8s-app=kube-dns', deadlineMs: 2000 }
+  const call = { labelSelector: 'k8s-app=kube-dns', fieldSelector: 'status.phase=Running', deadlineMs: 2000 }
   const { items } = await anyServer.ask((client, signal) => client.list<Pod>(path, { ...call, signal }))
   return [...new Set(items.flatMap((pod) => (pod.spec?.nodeName ? [pod.spec.nodeName] : [])))].sort()
 }

@@ -1,7 +1,8 @@
 import { setMaxListeners } from 'node:events'
 import { monotonicMs } from '../../base/clock.js'
 import type { Fleet } from '../../machine/fleet.js'
-import { type Cluster, hasVirtualIp } from '../../model/cluster.js'
+import { balancers, type Cluster, controlPlanes, hasVirtualIp } from '../../model/cluster.js'
+import { withLogins } from '../../model/condition.js'
 import type { Connections } from '../../observe/connections.js'
 import type { Roles } from '../roles.js'
 import type { Interval } from '../samples.js'
@@ -39,6 +40,16 @@ export interface Samplers {
   ready(withinMs: number): Promise<string[]>
 }
 
+/** The holder of a lease is named after its host, whose name may differ from that of its node in case and domain. */
+const machineOf = (cluster: Cluster, host: string): string => {
+  const short = (name: string): string | undefined => name.toLowerCase().split('.')[0]
+  const planes = controlPlanes(cluster)
+  return (planes.find(({ name }) => name === host) ?? planes.find(({ name }) => short(name) === short(host)))?.name ?? host
+}
+
+/** In an observed cluster, no fault gives the virtual IP to another machine than a balancer. */
+const watchedOf = (cluster: Cluster): Cluster => (cluster.observed ? { ...cluster, machines: balancers(withLogins(cluster)) } : cluster)
+
 /**
  * Starts all samplers. They run until the signal aborts and never throw, because failures are expected during a drill. Each machine has one
  * long session.
@@ -48,9 +59,9 @@ export const startSamplers = ({ cluster, fleet, connections, signal }: SamplerOp
   setMaxListeners(0, signal)
   const clockOf = machineClocks(cluster, fleet)
   const { apiServers, anyServer, etcd: members } = connections
-  const owners = hasVirtualIp(cluster) ? sampleOwners(cluster, fleet, cluster.endpoint.address, clockOf, signal) : undefined
+  const owners = hasVirtualIp(cluster) ? sampleOwners(watchedOf(cluster), fleet, cluster.endpoint.address, clockOf, signal) : undefined
   const pods = cluster.hosted && connections.host ? followHostedPods(cluster, connections.host, signal) : undefined
-  const leases = sampleLeases(apiServers, signal, pods && ((name) => pods.nodeOf(name) ?? name))
+  const leases = sampleLeases(apiServers, signal, (name) => pods?.nodeOf(name) ?? machineOf(cluster, name))
   const etcd = sampleEtcd(members, signal)
   const sources = { cluster, fleet, anyServer, owners, leases, etcd, ...(pods ? { pods } : {}) }
   const unknown = (): string[] => [

@@ -1,4 +1,5 @@
 import type { FaultReport, Percentiles, ProbeResult } from '../drill-report.js'
+import { explanationsOf } from '../explanation.js'
 import { count, median, milliseconds, plural } from '../format.js'
 import { headlineOf } from '../verdict.js'
 import { anchorOf } from './fault-table.js'
@@ -60,6 +61,10 @@ const witnesses = (fault: FaultReport): Markup =>
         html`<div class="${one.verdict === 'violated' ? 'witness' : 'small'}"><b>${sign(markOfSafety(one.verdict), one.verdict)} ${one.title}</b><br>${one.because}.${one.witness && html`<br>${one.witness.says}`}</div>`,
     )}`
 
+const causes = (fault: FaultReport): Markup | undefined =>
+  fault.explainedBy &&
+  html`<h4>Findings of quorate doctor that explain it</h4><ul>${explanationsOf(fault).map((text) => html`<li>${text}</li>`)}</ul>`
+
 const proof = (name: string, { proven, says }: FaultReport['effectProof']): Markup =>
   html`<dt>${name}</dt><dd>${badge(proven ? 'good' : 'open', proven ? 'seen' : 'not seen')} ${says}</dd>`
 
@@ -78,7 +83,7 @@ export const faultSection = (fault: FaultReport, index: number, names: readonly 
 <header><h3 id="${anchorOf(index)}-title">${fault.title}</h3>${badge(mark, wordOfFault[fault.verdict])}
 <div class="small">${expected} Target: ${fault.victim.role}${machines && machines !== fault.victim.role && ` (${machines})`}. <span class="mono">${fault.id}</span></div></header>
 ${fault.reasons.length > 0 && html`<ul class="reasons">${fault.reasons.map((one) => html`<li>${one.says}</li>`)}</ul>`}
-${quick(fault)}${repeats(fault)}${witnesses(fault)}
+${causes(fault)}${quick(fault)}${repeats(fault)}${witnesses(fault)}
 ${timelines(fault, names)}
 ${probes(fault)}
 <h4>Proof</h4><dl class="kv">${proof('in force', fault.effectProof)}${proof('undone', fault.undoProof)}

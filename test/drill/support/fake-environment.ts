@@ -109,6 +109,12 @@ export class FakeEnvironment implements DrillEnvironment {
         apiServers: ['cp-1', 'cp-2', 'cp-3'],
         dns: ['w-1', 'w-2'],
       }),
+      cutPath: async (isCut) => {
+        const atMs = monotonicMs()
+        this.done.push(isCut ? 'cut the path' : 'mend the path')
+        if (isCut) this.#outages.push({ fromMs: atMs, toMs: Number.POSITIVE_INFINITY })
+        else for (const one of this.#outages) one.toMs = Math.min(one.toMs, atMs + 60)
+      },
       forget: () => {},
       blind: () => [],
       ended: new Promise((resolve) => {

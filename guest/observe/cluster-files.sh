@@ -1,0 +1,23 @@
+#!/bin/sh
+# Prints, in base64, a compressed tar archive of the keys and the configuration of this machine. Writes nothing on it.
+#   paths  files and folders, one per line. Those that do not exist are left out
+# The files that the flags of a static pod name are added, because the data of etcd is useless without the keys of its Secrets.
+: "${paths:?}"
+
+# A path in a flag is one in the container. Only the process knows to which file of the machine it leads.
+named_by_flags() {
+  for process in $(grep -lsx kube-apiserver /proc/[0-9]*/comm | sed 's,/comm$,,'); do
+    tr '\0' '\n' < "$process/cmdline" | sed -n 's,^--[a-z-]*\(file\|config\|certificate\|key\)=\(/.*\),\2,p' | while IFS= read -r path; do
+      # shellcheck disable=SC3013 # POSIX since 2024, and in the sh of Debian and Red Hat before
+      if [ "$process/root$path" -ef "$path" ]; then echo "$path"; elif [ -f "$process/root$path" ]; then echo "$process/root$path"; fi
+    done
+  done
+}
+
+list=$({ printf '%s\n' "$paths"; named_by_flags; } | while IFS= read -r path; do [ ! -e "$path" ] || echo "${path#/}"; done | sort -u)
+# kubeadm keeps copies of the data of etcd in its folder tmp. Status 1 of tar: a file changed while it was read.
+{
+  printf '%s\n' "$list" | tar -C / --create --gzip --dereference --ignore-failed-read --verbatim-files-from --exclude=etc/kubernetes/tmp \
+    --exclude='*.log' --exclude='*.log.gz' --transform='s,^proc/[0-9]*/root/,kube-apiserver/,' --files-from=-
+  [ $? -le 1 ] || echo 'tar failed' >&2
+} | base64

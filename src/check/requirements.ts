@@ -1,0 +1,19 @@
+import { balancers } from '../model/cluster.js'
+import { type Condition, hasLogin, managed } from '../model/condition.js'
+
+export const withClusterFile = managed('there is no cluster file to compare with')
+export const withTestPods = managed("it needs quorate's test pods")
+export const withOwnFiles = managed('it needs the files, units and objects that quorate installs')
+/** For mistakes of configuration, which do not make a cluster unhealthy. */
+export const withOwnConfiguration = managed('quorate doctor examines this configuration')
+
+export const withBalancerLogins: Condition = {
+  holds: (cluster) => balancers(cluster).every(({ name }) => hasLogin(cluster, name)),
+  otherwise: 'quorate cannot log in to every balancer',
+}
+
+export const withBackendStates: Condition = {
+  holds: ({ observed }) =>
+    Object.values(observed?.machines ?? {}).every(({ proxy }) => !proxy || (proxy.socket && proxy.check && proxy.backend)),
+  otherwise: 'haproxy has no stats socket, or does not check the API servers',
+}
