@@ -69,6 +69,11 @@ done < $before/packages
 # clusters, labs and backups.
 while read -r file; do [ ! -e "$file" ] || left="$left $file"; done < $before/removed
 [ -z "$left" ] || { echo "could not be restored or deleted: $left" >&2; exit 1; }
+# The configuration from before a takeover belongs to the owner. The keys in it are those of the cluster.
+owners=$(cat $state/stamps/adopted 2>/dev/null)
+if [ -d "$owners" ]; then
+  rm -rf "$owners/etc/kubernetes/pki" "$owners/var/lib/kubelet/pki" "$owners"/etc/kubernetes/*.conf && mv "$owners" $state/before-takeover || exit 1
+fi
 rm -rf /etc/quorate $state/stamps $state/install $state/restore $state/drill $state/new-services
 rm -rf $state/backup-problem $state/newest-backup $state/proven-backup $state/backup-authorities $state/backup.??????
 rm -rf $state/set-aside $state/written $state/restart

@@ -11,9 +11,11 @@ set -e
 mkdir -p "${stamp%/*}"
 umask 077
 mkdir -p "$folder"
+# cp 9.1 fails with -p and --parents if a path is absolute.
+cd /
 for path in $paths; do
   # kubeadm keeps a copy of etcd's data in /etc/kubernetes/tmp after each upgrade.
-  [ ! -e "$path" ] || find -L "$path" -path /etc/kubernetes/tmp -prune -o -type f -exec cp -pL --parents -t "$folder" {} +
+  [ ! -e "$path" ] || find -L "${path#/}" -path etc/kubernetes/tmp -prune -o -type f -exec cp -pL --parents -t "$folder" {} +
 done
 sync -f "$folder"
 for path in $recorded; do

@@ -4,7 +4,9 @@
 : "${patience:?}"
 systemctl stop kubelet.service || exit 1
 tasks() { ctr --namespace k8s.io tasks "$@" 2>/dev/null; }
+# shellcheck disable=SC2317 # called by wait_for
 none_runs() { ! tasks ls | grep -q RUNNING; }
+# shellcheck disable=SC2317 # called by wait_for
 no_api_server() { [ -z "$(own_pids kube-apiserver)" ]; }
 # An API server needs its etcd member until it has completed its requests.
 own_pids kube-apiserver | xargs -r kill

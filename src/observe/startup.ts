@@ -25,9 +25,15 @@ const manifestOf = (name: string): string => `/etc/kubernetes/manifests/${name}.
 const etcdFolders = ['/var/lib/etcd', '/var/lib/etcd/member', '/var/lib/etcd/member/wal']
 const nodeFolders = ['/var/lib/kubelet', '/var/lib/containerd', '/etc/kubernetes', '/opt/cni/bin']
 
-const nodeFiles = [
+const ownNodeFiles = [
   ...['kubelet', 'containerd', 'containerd-shim-runc-v2', 'runc'].map((name) => `/usr/local/bin/${name}`),
-  ...[kubeletConfigPath, kubeletKubeconfig, caPath, '/var/lib/kubelet/pki/kubelet.crt', '/var/lib/kubelet/pki/kubelet.key'],
+  ...['/var/lib/kubelet/pki/kubelet.crt', '/var/lib/kubelet/pki/kubelet.key'],
+]
+const nodeFiles = ({ keep }: MachineSpec): string[] => [
+  ...(keep ? [keep.kubelet] : ownNodeFiles),
+  kubeletConfigPath,
+  kubeletKubeconfig,
+  caPath,
 ]
 const controlPlaneFiles = [
   ...['controller-manager.conf', 'scheduler.conf'].map((name) => `/etc/kubernetes/${name}`),
@@ -47,7 +53,7 @@ const scriptOf = (cluster: Cluster, machine: MachineSpec): string => {
   ]
   const files = [
     sysctlPath,
-    ...(isNode(machine) ? nodeFiles : []),
+    ...(isNode(machine) ? nodeFiles(machine) : []),
     ...(machine.roles.includes('control-plane') ? controlPlaneFiles : []),
     ...(hasEtcdUnit ? ['/usr/local/bin/etcd', etcdConfigPath] : []),
   ]
@@ -117,7 +123,7 @@ export const parseStartup = (cluster: Cluster, machine: MachineSpec, text: strin
     return { path: path.join(' '), pod: yamlOf<Manifest>(content) }
   })
   if (cluster.network.plugin.kind === 'routed') boot.push(...networkFindings(tagged('network'), tagged('plugin')))
-  const needed = isNode(machine) ? [pauseImage] : []
+  const needed = isNode(machine) && !machine.keep ? [pauseImage] : []
   if (tagged('kubelet').some((content) => content && yamlOf<{ kind?: string }>(content)?.kind !== 'KubeletConfiguration'))
     boot.push(`${kubeletConfigPath} is not valid`)
   for (const name of staticPodsOf(machine)) {

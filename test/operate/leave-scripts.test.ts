@@ -118,6 +118,31 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     expect(read('etc/hosts')).toBe('127.0.0.1 localhost\n')
   })
 
+  it("of an adopted cluster keeps its owner's programs and configuration, no key, and starts no former keepalived", () => {
+    const owners = ['usr/local/bin/runc', 'etc/kubernetes/audit-policy.yaml', 'etc/kubernetes/manifests/own.yaml']
+    const ofCluster = ['etc/kubernetes/pki/sa.key', 'etc/kubernetes/super-admin.conf', 'etc/kubernetes/manifests/etcd.yaml']
+    for (const path of [...owners, ...ofCluster]) write(path, 'of the owner')
+    const folder = '/var/lib/quorate/set-aside/1'
+    const parameters = {
+      folder,
+      paths: '/etc/kubernetes',
+      recorded: '',
+      records: '/none',
+      patches: '/none',
+      stamp: '/var/lib/quorate/stamps/adopted',
+    }
+    expect(run(guestScript('steps/set-owners-files-aside.sh', parameters))).toBe(0)
+    joinCluster()
+    write('var/lib/quorate/before/active', 'keepalived.service\n')
+    write('etc/systemd/system/keepalived.service', unit('keepalived'))
+    write('etc/keepalived/keepalived.conf', '# Written by quorate\n')
+    expect([run(remove), run(restore)]).toEqual([0, 0])
+    for (const path of [...owners, 'var/lib/quorate/before-takeover/etc/kubernetes/manifests/etcd.yaml'])
+      expect(read(path), path).toBe('of the owner')
+    for (const path of [...ofCluster, 'var/lib/quorate/before-takeover/etc/kubernetes/pki/sa.key', 'run/active/keepalived.service'])
+      expect(read(path), path).toBeUndefined()
+  })
+
   it('keeps the data of volumes and folders that are mounted from the same disk, also with a space in the path', () => {
     joinCluster()
     const mounts = {

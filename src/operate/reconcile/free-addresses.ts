@@ -1,5 +1,5 @@
 import { guestScript } from '../../machine/guest-script.js'
-import { balancers, entryAddresses, hasVirtualIp } from '../../model/cluster.js'
+import { balancers, controlPlanes, entryAddresses, hasVirtualIp } from '../../model/cluster.js'
 import { type Problem, problem } from '../../model/problem.js'
 import { carries } from '../../observe/machine-facts.js'
 import { guestFile } from '../../package.js'
@@ -10,11 +10,13 @@ export const examineAddresses = async ({ baseline, session }: Context): Promise<
   const { cluster } = baseline
   const applied = baseline.applied?.cluster
   // Preflight tests the address of a cluster that does not serve yet.
-  if (!applied || !baseline.served || !hasVirtualIp(applied) || !hasVirtualIp(cluster)) return []
-  const added = entryAddresses(cluster).filter((one) => !entryAddresses(applied).includes(one))
+  if (!applied || !baseline.served || !hasVirtualIp(cluster)) return []
+  // Before the first virtual IP, a control plane asks. It cannot know whether a load balancer of an interrupted change has the address.
+  const [askers, known] = hasVirtualIp(applied) ? [balancers(applied), [applied]] : [controlPlanes(applied), baseline.files]
+  const added = entryAddresses(cluster).filter((one) => !known.flatMap(entryAddresses).includes(one))
   if (added.length === 0) return []
   const { ctx } = await session()
-  const seen = await Promise.all(balancers(applied).map(({ name }) => ctx.facts(name).catch(() => undefined)))
+  const seen = await Promise.all(askers.map(({ name }) => ctx.facts(name).catch(() => undefined)))
   const reached = seen.flatMap((one) => (one?.reachable ? [one] : []))
   const [first] = reached
   if (!first) return []

@@ -1,7 +1,7 @@
 import { ownProcessor } from '../../base/processor.js'
 import { reasonOf } from '../../base/reason.js'
 import { clusterIdOfData } from '../../etcd/data-owner.js'
-import { etcdMachines } from '../../model/cluster.js'
+import { etcdMachines, sameMachine } from '../../model/cluster.js'
 import { type Problem, ProblemError, problem } from '../../model/problem.js'
 import type { HostFacts } from '../../preflight/facts.js'
 import { lookAtHost, tryConnections } from '../../preflight/look.js'
@@ -13,6 +13,7 @@ import type { Target } from '../access/place.js'
 import type { Context } from '../change/context.js'
 import { asStage } from '../change/stages.js'
 import type { PlanOptions } from '../options.js'
+import { readTakeover } from '../state/takeover.js'
 import { packagedPrograms } from './install.js'
 
 /** The result for one host. `member` = it already belongs to this cluster and was not inspected. */
@@ -50,14 +51,17 @@ const acceptOwnData = async (
 }
 
 /**
- * Inspects all hosts at the same time, except `known` members and `skipped` hosts. Finds members that were too slow to be known. Changes nothing.
+ * Inspects all hosts at the same time, except `owned` or adopted members and `skipped` hosts. Finds members that were too slow to be known. Changes nothing.
  */
 export const inspectHosts = async (
   { cluster, fleet, state }: Omit<Target, 'lab'>,
-  known: ReadonlySet<string>,
+  owned: ReadonlySet<string>,
   { allowUntestedOs = false, signal }: Pick<PlanOptions, 'allowUntestedOs' | 'signal'>,
   skipped: readonly string[] = [],
 ): Promise<{ hosts: HostResult[]; problems: Problem[] }> => {
+  const adopted =
+    (await readTakeover(state))?.machines.filter((found) => cluster.machines.some((machine) => sameMachine(found, machine))) ?? []
+  const known = new Set([...owned, ...adopted.map(({ name }) => name)])
   const options = { programs: packagedPrograms(cluster), isNew: known.size === 0, signal }
   const facts = new Map<string, HostFacts>()
   const unreachable = new Map<string, Problem>()

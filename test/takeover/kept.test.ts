@@ -1,0 +1,116 @@
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { parse } from 'yaml'
+import { imageOfProgram } from '../../src/bundle/pins.js'
+import { withoutKeptPrograms, withoutMachineKeep } from '../../src/config/edit-keep.js'
+import { loadCluster } from '../../src/config/load.js'
+import { timingOf } from '../../src/config/timing.js'
+import { toYaml } from '../../src/config/to-yaml.js'
+import { fakeFleet } from '../../src/machine/fake.js'
+import { pick } from '../../src/machine/ssh-fleet.js'
+import { targetOf } from '../../src/operate/access/place.js'
+import { partsOf } from '../../src/operate/reconcile/parts.js'
+import { uploader } from '../../src/operate/reconcile/upload.js'
+import { openPki } from '../../src/pki/pki.js'
+import { etcdImageOf } from '../../src/render/kept.js'
+import { machineFiles } from '../../src/render/machine-files.js'
+import { uploadDir } from '../../src/steps/programs.js'
+import { adoptedStamp } from '../../src/steps/stamp.js'
+import { recordServing } from '../operate/fake-hosts.js'
+import { newStateForEachTest, root } from '../operate/state-root.js'
+import { adopted, released } from './clusters.js'
+
+newStateForEachTest()
+
+const filesOf = (cluster, name) =>
+  machineFiles(cluster, pick(cluster.machines, name), timingOf(cluster), { lab: false, isHost: true, iface: 'eth0' })
+const textOf = (cluster, name, path) => filesOf(cluster, name).find((file) => file.path === path).content
+
+it('a kept node gets no file of containerd, of the network plugin or for the serving certificate', async () => {
+  const pki = await openPki(join(root, 'pki'))
+  const owners = async (cluster) =>
+    [...filesOf(cluster, 'w-1'), ...(await pki.filesFor(cluster, pick(cluster.machines, 'w-1')))].filter(({ path }) =>
+      /containerd|cni|kubelet\.(crt|key)/.test(path),
+    )
+  expect(await owners(adopted)).toEqual([])
+  expect(await owners(released)).not.toEqual([])
+  expect(parse(textOf(adopted, 'w-1', '/var/lib/kubelet/config.yaml'))).toMatchObject({ cgroupDriver: 'cgroupfs', tlsCertFile: '' })
+})
+
+it('API servers verify the kubelets only after every node has its certificate', async () => {
+  await recordServing(adopted)
+  const verifies = (cluster) => textOf(cluster, 'cp-1', '/etc/kubernetes/kubeadm.yaml').includes('kubelet-certificate-authority')
+  const parts = await partsOf(targetOf(released, 'hosts'), undefined)
+  expect([adopted, ...parts.map(({ cluster }) => cluster)].map(verifies)).toEqual([false, false, true])
+  expect(parts[0].cluster.machines).toEqual(released.machines)
+})
+
+it('a kept image of etcd counts only while it is newer', () => {
+  const imageWith = (etcdImage) => etcdImageOf({ keep: { etcdImage } }).reference
+  expect(imageWith('mirror:5000/etcd:3.6.100-0')).toBe('mirror:5000/etcd:3.6.100-0')
+  expect(imageWith('mirror:5000/etcd:3.6.2-0')).toBe(imageOfProgram('etcd').reference)
+})
+
+describe('an upload', () => {
+  const file = (path) => {
+    mkdirSync(dirname(join(root, path)), { recursive: true })
+    writeFileSync(join(root, path), '')
+    return join(root, path)
+  }
+  /** The programs and image archives that w-1 receives. */
+  const sent = async (cluster, { present = [], isAdopted = true }) => {
+    const programs = ['usr/local/bin/containerd', 'usr/local/bin/kubeadm', 'usr/local/bin/kubelet', 'opt/cni/bin/bridge']
+    for (const path of programs) file(`layer/${path}`)
+    const images = ['coredns', 'kube-proxy', 'pause'].map((name) => ({
+      reference: name,
+      archive: file(`${name}.tar`),
+      digest: `new-${name}`,
+    }))
+    const versions = Object.fromEntries(programs.map((path) => [path.split('/').at(-1), '2']))
+    const listed = `REF TYPE DIGEST\n${present.map((name) => `${name} x owners-${name}\n`).join('')}`
+    const fleet = fakeFleet(cluster.machines, (script) => (script.includes('images ls 2>') ? { stdout: listed } : {}))
+    if (isAdopted) await fleet.machine('w-1').write([{ path: adoptedStamp, content: 'x' }])
+    const notes = []
+    await uploader(cluster, fleet, { digest: 'new', layer: join(root, 'layer'), versions, images }, ({ note }) => notes.push(note))('w-1')
+    return { parts: notes.slice(1).sort(), versions: await fleet.machine('w-1').read(`${uploadDir}/versions`) }
+  }
+
+  it('replaces no program and no image of a kept node', async () => {
+    expect(await sent(adopted, { present: ['kube-proxy', 'pause'] })).toEqual({
+      parts: ['coredns.tar', 'kubeadm'],
+      versions: 'kubeadm 2\n',
+    })
+  })
+
+  it('gives a new node all programs, but no kube-proxy without the programs for the kept mode', async () => {
+    const { parts } = await sent({ ...adopted, machines: released.machines }, { isAdopted: false })
+    expect(parts).toEqual(['bridge', 'containerd', 'coredns.tar', 'kubeadm', 'kubelet', 'pause.tar'])
+  })
+
+  it('leaves the running kube-proxy its image during the upgrade', async () => {
+    const { parts } = await sent(released, { present: ['kube-proxy', 'pause'] })
+    expect(parts).toEqual(['bridge', 'containerd', 'coredns.tar', 'kubeadm', 'kubelet'])
+  })
+})
+
+describe('the end of keep in a cluster file', () => {
+  it('leaves the rest of what quorate adopt wrote', () => {
+    const load = (text) => loadCluster(text, 'prod.yaml').cluster
+    expect(load(withoutKeptPrograms(toYaml(adopted)))).toEqual(load(toYaml(released)))
+    const staying = { corefile: true, etcdImage: 'etcd:3.6.100' }
+    const text = toYaml({ ...adopted, keep: { ...adopted.keep, ...staying, unverifiedKubelets: true } })
+    expect(load(withoutKeptPrograms(text)).keep).toEqual(staying)
+  })
+
+  it.each([
+    ['- { name: a, keep: { kubelet: /k }, zone: z } # why', '- { name: a, zone: z } # why'],
+    ['- { keep: { kubelet: /k }, name: a }', '- { name: a }'],
+    ['- name: a\n    keep:\n      kubelet: /k\n    # why\n    zone: z', '- name: a\n    # why\n    zone: z'],
+    ['- keep:\n      kubelet: /k\n    name: a', '- name: a'],
+    ['- name: a\n    keep: { kubelet: /k }', '- name: a'],
+  ])('keeps the formatting of %j', (row, expected) => {
+    const file = (first) => `spec:\n  machines:\n  ${first}\n  - { name: b, keep: { kubelet: /k } }\n`
+    expect(withoutMachineKeep(file(row), ['a'])).toBe(file(expected))
+  })
+})

@@ -1,0 +1,47 @@
+import { expect, it } from 'vitest'
+import { expand, type Slot } from '../../src/plan/expand.js'
+import { bootstrap } from '../../src/plan/phases.js'
+import { rollOut } from '../../src/plan/rollout.js'
+import { withTakeover } from '../../src/plan/takeover-phases.js'
+import { adopted } from './clusters.js'
+
+const names = adopted.machines.map(({ name }) => name)
+const nothing = { machines: [], changesProxyMode: false, releasesPort: false }
+
+const before = (all: readonly Slot[], id: string, found = new Set<string>()): Set<string> => {
+  for (const need of all.find((slot) => slot.id === id).needs) if (!found.has(need)) before(all, need, found.add(need))
+  return found
+}
+
+const ordered = (cluster, needs): Slot[] => {
+  const interrupts = new Set(names.map((name) => `machines/configure/${name}`))
+  const slots = expand(cluster, withTakeover(bootstrap, { ...nothing, ...needs }))
+  return rollOut(cluster, slots, { interrupts, impaired: [], leads: [], newEntry: false, movedMembers: [] }).slots
+}
+
+it('changes nothing before the backup, and no machine before its files are set aside', () => {
+  const slots = ordered(adopted, { machines: names })
+  for (const { id, machine } of slots.filter(({ awaits, stage }) => !awaits && stage !== 'takeover')) {
+    expect(before(slots, id), id).toContain('takeover/backup')
+    if (machine) expect(before(slots, id), id).toContain(`takeover/files/${machine}`)
+  }
+})
+
+it('hands the load balancers over after all uploads, and before any other program restarts', () => {
+  const slots = ordered(adopted, { machines: names })
+  for (const name of names) {
+    expect(before(slots, 'takeover/balancers')).toContain(`machines/upload/${name}`)
+    expect(before(slots, `machines/configure/${name}`)).toContain('takeover/balancers')
+  }
+})
+
+it('starts a new load balancer only when the API server beside it has released the port', () => {
+  const machines = adopted.machines.map((one) => (one.name === 'cp-1' ? { ...one, roles: [...one.roles, 'balancer'] } : one))
+  const waits = (releasesPort: boolean) =>
+    before(ordered({ ...adopted, machines }, { releasesPort }), 'balancer/start/cp-1').has('control-plane/start/cp-1')
+  expect([waits(true), waits(false)]).toEqual([true, false])
+})
+
+it('adds no step and no dependency to any other cluster', () => {
+  expect(expand(adopted, withTakeover(bootstrap, nothing))).toEqual(expand(adopted, bootstrap))
+})
