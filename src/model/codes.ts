@@ -18,6 +18,7 @@ import { endpointNameCodes } from './codes/endpoint-names.js'
 import { evictionCodes } from './codes/eviction.js'
 import { fenceCodes } from './codes/fence.js'
 import { guardCodes } from './codes/guards.js'
+import { handOverCodes } from './codes/hand-over.js'
 import { hardeningCodes } from './codes/hardening.js'
 import { historyCodes } from './codes/history.js'
 import { hostCodes } from './codes/hosts.js'
@@ -63,6 +64,7 @@ const entries: Record<ProblemName, CodeEntry> = {
   ...upgradeCodes,
   ...rotationCodes,
   ...hardeningCodes,
+  ...handOverCodes,
   ...checkCodes,
   ...endpointNameCodes,
   ...drillCodes,

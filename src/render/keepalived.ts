@@ -7,6 +7,7 @@ import { libexec } from './managed-file.js'
 
 export const keepalivedConfigPath = '/etc/keepalived/keepalived.conf'
 export const proxyHealthCheck = `${libexec}/proxy-health-check`
+export const vrrpStateScript = `${libexec}/vrrp-state`
 
 /**
  * The first balancer has the highest priority, and the others decrease by 20. 255 is reserved for the owner of the address, and the
@@ -108,10 +109,13 @@ const instanceBlock = (cluster: Cluster, machine: MachineSpec, timing: Timing, i
     '    proxy',
     '  }',
     '  garp_master_delay 1',
-    `  notify "${libexec}/vrrp-state"`,
+    `  notify "${vrrpStateScript}"`,
     '}',
   ]
 }
+
+/** The interface of the virtual IP in a keepalived.conf that quorate has rendered. */
+export const interfaceIn = (config: string): string => /^ {2}interface (\S+)$/m.exec(config)?.[1] ?? ''
 
 /** keepalived.conf of one balancer. `iface` is the interface whose subnet contains the virtual IP. */
 export const renderKeepalived = (cluster: Cluster, machine: MachineSpec, timing: Timing, iface: string): string => {

@@ -55,13 +55,12 @@ export const virtualIpMoveMs = (timing: Timing, balancerCount = 2): Span => miss
 export const virtualIpHandOverMs = (timing: Timing, balancerCount = 2): Span => releasedMs(timesOf(timing, balancerCount))
 
 /**
- * Time until a `vrrp_script` has failed `fall` times, if each run takes `runMs`. keepalived starts runs at fixed times, and skips one while
- * the previous one has not ended.
+ * Time until a `vrrp_script` has failed `fall` times, if each run takes `runMs`. keepalived starts runs at fixed times. Later
+ * versions than 2.2.7 skip one while the previous one has not ended.
  */
 export const failedChecksMs = ({ intervalMs, fall }: { intervalMs: number; fall: number }, runMs: number, because: string): Span => {
-  const untilLastMs = (fall - 1) * intervalMs * Math.max(1, Math.ceil(runMs / intervalMs))
-  const skippedMs = runMs > 0 && runMs % intervalMs === 0 ? (fall - 1) * intervalMs : 0
-  return span(untilLastMs + runMs, intervalMs + untilLastMs + skippedMs + runMs, because)
+  const periodMs = intervalMs * (Math.floor(runMs / intervalMs) + 1)
+  return span((fall - 1) * intervalMs + runMs, intervalMs + (fall - 1) * periodMs + runMs, because)
 }
 
 /** How often the holder announces the address even without a conflict (render/keepalived.ts). */

@@ -6,7 +6,7 @@ import { apiProxiesIn } from '../proxy/api-proxies.js'
 import type { ApiProxy } from '../proxy/summary.js'
 import { allOf, type Block, lastOf } from './blocks.js'
 import type { Instance } from './instance.js'
-import { type Keepalived, keepalivedReader } from './reader.js'
+import { isLeftover, type Keepalived, keepalivedReader } from './reader.js'
 
 /** One VRRP instance on one machine, with what surrounds it. */
 export interface Balancer {
@@ -60,7 +60,7 @@ const servesApi = (site: Site, { file, config, instance, proxies }: Omit<Balance
 export const onTwoMachines = (a: Balancer, b: Balancer): boolean => {
   if (a.file === b.file) return a.config !== b.config
   if (a.file.host !== undefined || b.file.host !== undefined) return a.file.host !== b.file.host
-  return ![a, b].some(({ file }) => /(\.(bak|old|orig|sample|example|save|dpkg-\w+|rpm\w+)|~)$/.test(file.path))
+  return ![a, b].some(({ file }) => isLeftover(file.path))
 }
 
 /** Comparisons take quadratic time. */

@@ -128,7 +128,10 @@ const oneBalancer: Rule = {
     'of them. It cannot see whether two balancers are virtual machines on one computer.',
   *check(site) {
     const hosts = site.survey.hosts.filter(({ name }) => name !== '')
-    if (hosts.length < 2 || site.survey.unreached?.some(({ roles }) => roles.includes('balancer'))) return
+    const { unreached = [], unexamined } = site.survey
+    const mayHaveMore =
+      unreached.some(({ roles }) => roles.includes('balancer')) || unexamined.some(({ what }) => what === 'other load balancers')
+    if (hosts.length < 2 || mayHaveMore) return
     for (const { name, instance, peers } of apiBalancersOf(site))
       if (peers.length === 0 && instance.addresses.length > 0 && instance.peers.every((peer) => peer === instance.source))
         yield {

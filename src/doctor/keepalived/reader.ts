@@ -70,6 +70,9 @@ const configOf = (file: SourceFile, siblings: Siblings, { lines, partial, branch
   }
 }
 
+/** A copy or an example, which keepalived does not read. */
+export const isLeftover = (path: string): boolean => /(\.(bak|old|orig|sample|example|save|before-quorate|dpkg-\w+|rpm\w+)|~)$/.test(path)
+
 /** More machines than this are not compared. */
 const mostMachines = 8
 
@@ -83,6 +86,8 @@ export const keepalivedReader: Reader<Keepalived[]> = {
     (/^\uFEFF?[ \t]*(@\S+[ \t]+)?(vrrp_instance|vrrp_script|virtual_server)[ \t]+\S/m.test(text) ||
       posix.basename(path) === 'keepalived.conf'),
   parse: (file, siblings) => {
+    const hasMain = siblings.files.some(({ path }) => path === `${posix.dirname(file.path)}/keepalived.conf`.replace(/^\.\//, ''))
+    if (isLeftover(file.path) && (hasMain || file.host !== undefined)) return undefined
     const told = new Set<string>()
     const once: Siblings = {
       ...siblings,

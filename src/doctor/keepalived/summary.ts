@@ -1,4 +1,4 @@
-import type { Place } from '../proxy/summary.js'
+import type { Position } from '../finding.js'
 
 /**
  * What a check looks at. `process`: only whether a process runs or a port accepts connections. `request`: whether something answers.
@@ -21,7 +21,7 @@ export interface VrrpCheck {
 /** One `vrrp_instance`. A member is undefined if a placeholder hides it. */
 export interface VrrpInstance {
   name: string
-  at: Place
+  at: Position
   /** Without prefix length. */
   addresses: string[]
   routerId: number | undefined

@@ -23,7 +23,7 @@ const slowDetection: Rule = {
   title: 'keepalived notices a failed proxy late',
   explanation:
     'The address moves after fall failed checks, which are interval seconds apart. If the check has a weight, the standby then waits ' +
-    'for three more adverts. A check that waits for a hanging proxy longer than its interval makes keepalived skip the next run.',
+    'for three more adverts. A check that waits for a hanging proxy longer than its interval can make keepalived skip the next run.',
   *check(site) {
     for (const balancer of apiBalancersOf(site)) {
       const checks = checksOf(balancer)
@@ -35,7 +35,8 @@ const slowDetection: Rule = {
       })
       // Adverts that are too slow by themselves have their own finding.
       const own = outagesWith(missedAdvertsMs(takeoverTimesOf(balancer)).highMs >= seriousOutageMs ? 1000 : undefined)
-      if (Math.max(own.stopped.highMs, own.hanging?.highMs ?? 0) < seriousOutageMs) continue
+      // Only some versions of keepalived skip runs, so the shortest time of a hanging proxy decides.
+      if (Math.max(own.stopped.highMs, (own.hanging?.lowMs ?? 0) + check.intervalMs) < seriousOutageMs) continue
       const { stopped, hanging } = outagesWith()
       const once = balancer.instance.checks.length === 0 ? 'Once keepalived uses the check: if' : 'If'
       const { children } = check.block

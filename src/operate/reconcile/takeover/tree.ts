@@ -3,6 +3,7 @@ import { hasKubeProxy } from '../../../model/node.js'
 import { withTakeover } from '../../../plan/takeover-phases.js'
 import { isColocated } from '../../../render/endpoint.js'
 import { listensEverywhere } from '../../../render/kept.js'
+import { takeOverBalancers } from '../../../steps/balancer-takeover.js'
 import type { Adopted } from '../../../steps/context.js'
 import type { StepWork } from '../../../steps/step.js'
 import { withKubernetesService } from '../../../steps/takeover/kubernetes-service.js'
@@ -55,6 +56,7 @@ export const takeoverTree = async (session: Session, tree: Tree): Promise<Tree> 
       ...tree.work,
       'takeover/backup': backupWork(session),
       'takeover/files': setOwnersFilesAside,
+      'takeover/balancers': takeOverBalancers,
       'takeover/proxy-rules': removeFormerProxyRules,
     },
   }

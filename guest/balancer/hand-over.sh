@@ -1,0 +1,175 @@
+#!/bin/sh
+# Replaces the owner's load balancer on this machine with quorate's. Runs as a unit of its own (guest/install/run-unit.sh), so that a lost
+# connection does not end it halfway. Every verb can run again.
+#   verb       proxy      a standby gets the new proxy; the owner's keepalived continues
+#              withdraw   a standby stops the owner's keepalived. `force` does so even if it holds an address
+#              switch     the only machine with keepalived gets the new proxy and the new keepalived, and keeps its addresses
+#              join       a standby starts the new keepalived, after it has received an advert of the holder
+#              take-back  a standby runs the owner's proxy and keepalived again
+#   folder     has the new files in proxy/, keepalived/ and records/, each below its own path. The owner's files wait in previous/
+#   proxy      haproxy or nginx
+#   addresses  the virtual IPs, separated by spaces
+#   port       of the API at the first one
+#   interface  the one in their network
+#   alive      URL that the new proxy answers itself
+#   socket     admin socket of haproxy
+# If the owner's programs run again after a failure, the last line is `taken back`.
+: "${verb:?}" "${folder:?}" "${proxy:?}" "${addresses:?}" "${port:?}" "${interface:?}" "${alive:?}" "${socket:?}" "${force?}"
+set -u
+previous=$folder/previous
+
+# within SECONDS COMMAND...
+within() {
+  end=$(($(date +%s) + $1))
+  shift
+  until "$@"; do
+    [ "$(date +%s)" -le $end ] || return 1
+    sleep 0.1
+  done
+}
+has() { ip -o -4 address show to "$1" | grep -qv '^[0-9]*: lo '; }
+held() { for address in $addresses; do ! has "$address" || echo "$address"; done; }
+log() { journalctl --quiet --no-pager --output=cat --lines=6 --unit="$1" | cut -c1-200; }
+
+# sender VERSIONS SECONDS: prints the first other machine that advertises one of the addresses, by unicast or multicast.
+sender() {
+  # shellcheck disable=SC2016,SC2086 # Perl, and a list
+  perl -MSocket -e '
+    my ($versions, $seconds, $own, $index, @addresses) = @ARGV;
+    socket(my $socket, PF_INET, SOCK_RAW, 112) or die "cannot listen for VRRP: $!\n";
+    setsockopt($socket, 0, 35, inet_aton("224.0.0.18") . INADDR_ANY . pack("i", $index)); # IP_ADD_MEMBERSHIP
+    $SIG{ALRM} = sub { exit };
+    alarm $seconds;
+    while (recv($socket, my $packet, 2000, 0)) {
+      my $source = inet_ntoa(substr $packet, 12, 4);
+      my ($type, undef, $priority, $count, undef, $list) = unpack "C4 N a*", substr $packet, 4 * (ord($packet) & 15);
+      my %listed = map { inet_ntoa($_) => 1 } grep { length == 4 } unpack "(a4)$count", $list;
+      next if index($own, " $source/") >= 0 || $priority == 0 || index($versions, $type >> 4) < 0 || !grep { $listed{$_} } @addresses;
+      print $source;
+      exit;
+    }' "$1" "$2" "$(ip -o -4 address)" "$(cat "/sys/class/net/$interface/ifindex")" $addresses
+}
+
+paths() { (cd "$folder/$1" && find . -type f | cut -c2-); }
+copy() { mkdir -p "${2%/*}" && cp -pL "$1" "$2.quorate-new" && sync "$2.quorate-new" && mv -f "$2.quorate-new" "$2"; }
+
+# Keeps the owner's version of each file once: after an interruption, the file may be the new one.
+install_files() {
+  for path in $(paths "$1"); do
+    if [ ! -e "$previous$path" ] && [ ! -e "$previous$path.absent" ]; then
+      if [ -e "$path" ]; then copy "$path" "$previous$path"; else install -D /dev/null "$previous$path.absent"; fi || return
+    fi
+    copy "$folder/$1$path" "$path" || return
+  done
+}
+restore_files() {
+  for path in $(paths "$1"); do
+    if [ -e "$previous$path" ]; then copy "$previous$path" "$path" || return; elif [ -e "$previous$path.absent" ]; then rm -f "$path"; fi
+  done
+}
+
+# The owner's proxy may be the other program. One that does not have the port of the API serves something else.
+[ -s "$folder/owners-proxy" ] || { ss -Hltnp "sport = :$port" | grep -om1 -e haproxy -e nginx || echo "$proxy"; } | head -n 1 > "$folder/owners-proxy"
+owners_proxy=$(cat "$folder/owners-proxy")
+
+is_alive() { curl -sf --noproxy '*' -o /dev/null --max-time 1 "$alive"; }
+# Any status shows that TLS works. The owner's API servers may refuse anonymous requests.
+reaches_api() { [ "$proxy" = nginx ] || echo 'show stat' | socat -t 2 - "UNIX-CONNECT:$socket" | grep -q 'L7OK\|L7STS'; }
+answers() { curl -sk --noproxy '*' -o /dev/null --max-time 2 "https://${addresses%% *}:$port/livez"; }
+is_master() { for address in $addresses; do grep -qsx MASTER "/run/keepalived-state-api-$address" && has "$address" || return; done; }
+
+# Sets `reason` if it fails. Both programs have the same port, so the old one must end first.
+start_proxy() {
+  reason='systemd does not accept the new units'
+  systemctl daemon-reload && systemctl start quorate-network.service || return
+  reason="$proxy does not start with the new configuration"
+  [ "$owners_proxy" = "$proxy" ] || systemctl disable --now --quiet "$owners_proxy.service" || return
+  systemctl restart "$proxy.service" && within 10 is_alive || return
+  reason="$proxy reaches no API server"
+  within 15 reaches_api
+}
+restore_proxy() {
+  systemctl stop "$proxy.service"
+  systemctl stop quorate-api.socket quorate-api-held.service 2>/dev/null
+  [ "$owners_proxy" = "$proxy" ] || systemctl disable --quiet "$proxy.service"
+  restore_files proxy && systemctl daemon-reload || return
+  systemctl reset-failed "$owners_proxy.service" 2>/dev/null
+  systemctl enable --now --quiet "$owners_proxy.service"
+}
+start_keepalived() { systemctl reset-failed keepalived.service 2>/dev/null; systemctl enable --now --quiet keepalived.service; }
+
+# The records say that this machine is done, so they come last.
+finish() {
+  systemctl enable --quiet "$proxy.service" || return
+  for path in $(paths records | grep -v keepalived.conf) $(paths records | grep keepalived.conf); do copy "$folder/records$path" "$path" || return; done
+  rm -rf "$folder"
+}
+
+# keepalived removes its addresses when it stops and when it starts, and takes them only after three missed adverts. Meanwhile they stay on
+# the loopback interface, for which Linux also answers ARP requests. They expire there if this script is killed.
+bridge() { for address in $kept; do ip address replace "$address/32" dev lo scope host valid_lft 180 preferred_lft 180 || return; done; }
+end_bridge() { for address in $kept; do ip address del "$address/32" dev lo 2>/dev/null; done; }
+has_kept() { for address in $kept; do has "$address" || return; done; }
+
+switch() {
+  kept=$(held)
+  trap end_bridge EXIT
+  bridge || return
+  sender 23 3 > "$folder/other" &
+  systemctl stop keepalived.service
+  # For hosts that answer ARP requests only for addresses of the same interface (arp_ignore).
+  for address in $kept; do ip address replace "$address/32" dev "$interface"; done
+  wait
+  if [ -s "$folder/other" ]; then
+    echo "$(cat "$folder/other") also runs VRRP for the virtual IP, but is not a balancer in the cluster file"
+    for address in $kept; do ip address del "$address/32" dev "$interface"; done
+    end_bridge
+    start_keepalived && echo 'taken back'
+    return 1
+  fi
+  unit=$proxy reason='the new files cannot be written'
+  if install_files proxy && install_files keepalived && start_proxy; then
+    unit=keepalived reason='keepalived does not take the virtual IP with the new configuration'
+    rm -f /run/keepalived-state-*
+    if start_keepalived && within 20 is_master; then
+      unit=$proxy reason='the API does not answer at the virtual IP'
+      within 10 answers && { finish; return; }
+    fi
+  fi
+  log "$unit.service"
+  echo "$reason"
+  systemctl stop keepalived.service
+  for address in $kept; do ip address del "$address/32" dev "$interface" 2>/dev/null; done
+  restore_files keepalived && restore_proxy && start_keepalived && within 60 has_kept && echo 'taken back'
+  return 1
+}
+
+case $verb in
+  proxy)
+    reason='the new files cannot be written'
+    install_files proxy && start_proxy && exit
+    log "$proxy.service"
+    echo "$reason"
+    restore_proxy && echo 'taken back'
+    exit 1
+    ;;
+  withdraw)
+    [ -n "$force" ] || [ -z "$(held)" ] || { echo 'the virtual IP has moved to this machine meanwhile'; exit 1; }
+    # Also at the next boot, it must not run beside the other version of VRRP.
+    systemctl disable --now --quiet keepalived.service
+    ;;
+  switch) switch ;;
+  join)
+    [ -n "$(sender 3 10)" ] || { echo 'no advert of the holder arrives: allow IP protocol 112 (VRRP) between the balancers'; exit 1; }
+    install_files keepalived && systemctl daemon-reload && start_keepalived &&
+      within 15 grep -qsx 'BACKUP\|MASTER' "/run/keepalived-state-api-${addresses%% *}" && { finish; exit; }
+    log keepalived.service
+    echo 'keepalived does not become a standby with the new configuration'
+    systemctl disable --now --quiet keepalived.service
+    exit 1
+    ;;
+  take-back)
+    [ ! -d "$previous" ] || restore_proxy || exit 1
+    start_keepalived
+    ;;
+esac
