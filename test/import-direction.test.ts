@@ -8,7 +8,7 @@ const src = resolve(import.meta.dirname, '../src')
 const ranks: readonly (readonly string[])[] = [
   ['index', 'cli', 'server'],
   ['operate'],
-  ['drill'],
+  ['drill', 'advise'],
   ['faults'],
   ['report', 'probes', 'run', 'backup'],
   ['preflight'],

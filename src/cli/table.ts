@@ -1,5 +1,6 @@
 import type { CommandSpec, GroupSpec } from './command.js'
 import { adopt } from './commands/adopt.js'
+import { advise } from './commands/advise.js'
 import { apply } from './commands/apply.js'
 import { backupCreate } from './commands/backup-create.js'
 import { backupList } from './commands/backup-list.js'
@@ -65,6 +66,7 @@ import type { HelpSection } from './help.js'
 
 /** All commands. The parser, help, completion and docs/reference/commands.md are generated from this table. */
 export const commands: readonly CommandSpec[] = [
+  advise,
   init,
   configValidate,
   configDefaults,
@@ -145,7 +147,7 @@ export const groups: readonly GroupSpec[] = [
 
 /** Order of the commands on the first help page. */
 export const sections: readonly HelpSection[] = [
-  { title: 'Describe a cluster', words: ['init', 'config', 'bundle'] },
+  { title: 'Describe a cluster', words: ['advise', 'init', 'config', 'bundle'] },
   {
     title: 'Create and change a cluster',
     words: ['up', 'preflight', 'plan', 'apply', 'upgrade', 'machine', 'etcd', 'certs', 'secrets', 'adopt', 'leave', 'down'],

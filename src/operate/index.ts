@@ -1,6 +1,7 @@
 /** The commands as functions. They return values and emit events. */
 
 export { adopt } from './commands/adopt.js'
+export { advise } from './commands/advise.js'
 export { apply, up } from './commands/apply.js'
 export { type BackupMade, createBackup, listBackups, verifyBackup } from './commands/backup.js'
 export { listCertificates, renewCertificates } from './commands/certs.js'

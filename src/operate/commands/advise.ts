@@ -1,0 +1,46 @@
+import { existsSync } from 'node:fs'
+import { readdir, readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { type Advice, adviceFor, type KnownOutage } from '../../advise/advice.js'
+import type { Machines } from '../../advise/availability.js'
+import { drilledOutage, lossOfMachine, rebootOfMachine } from '../../advise/drilled-outage.js'
+import { smallCluster } from '../../config/init.js'
+import { predict } from '../../drill/predict.js'
+import type { PredictionKey } from '../../faults/fault.js'
+import type { Cluster } from '../../model/cluster.js'
+import { parseReport } from '../../report/json.js'
+import type { Target } from '../access/place.js'
+import { findRunning } from '../access/target.js'
+import { drillsOf } from '../state/state.js'
+
+/** The outage in the last drill that had such a fault. A drill that was killed has no report. */
+const lastDrilled = async ({ cluster, state }: Target, faults: RegExp): Promise<KnownOutage | undefined> => {
+  const folder = drillsOf(cluster.name, state.place)
+  const runs = existsSync(folder) ? await readdir(folder) : []
+  for (const file of runs
+    .map((run) => join(folder, run, 'report.json'))
+    .sort()
+    .reverse()) {
+    const outage = existsSync(file) ? drilledOutage(parseReport(await readFile(file, 'utf8'), file), faults) : undefined
+    if (outage) return outage
+  }
+  return undefined
+}
+
+/**
+ * Compares the shapes of a control plane by their expected downtime. With a cluster, the length of a failover comes from its last drill, or
+ * else from its timing profile. Throws unknown-cluster, record-damaged.
+ */
+export const advise = async (fileOrName: string | undefined, given: Machines & { allowedMs?: number }): Promise<Advice> => {
+  const target = fileOrName === undefined ? undefined : await findRunning(fileOrName, () => {})
+  const model: Cluster = { ...smallCluster(), timing: target?.cluster.timing ?? 'standard' }
+  const outage = async (faults: RegExp, key: PredictionKey): Promise<KnownOutage> =>
+    (target && (await lastDrilled(target, faults))) ?? { ms: predict(key, model).worstMs, source: 'prediction' }
+  return adviceFor({
+    ...given,
+    ...(target && { cluster: target.cluster.name }),
+    timing: model.timing,
+    failure: await outage(lossOfMachine, 'control-plane-lost'),
+    reboot: await outage(rebootOfMachine, 'control-plane-stopped'),
+  })
+}
