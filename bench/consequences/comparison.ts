@@ -1,0 +1,20 @@
+/** One mistake, run with the real program before and after the correction of doctor. Infinity means "still at the end of the run". */
+export interface Comparison {
+  rule: string
+  /** What was measured, such as "outage after apiserver-freeze". */
+  what: string
+  predicted: { lowMs: number; highMs: number }
+  mistakeMs: number
+  correctedMs: number
+  /** Whether the correction must give a longer time, as for the life of an idle connection. */
+  longerIsBetter?: boolean
+}
+
+/** The distance between two probes of one server, and the delays of a busy computer. */
+const toleranceMs = 1500
+
+export const agrees = ({ predicted, mistakeMs }: Comparison): boolean =>
+  mistakeMs >= predicted.lowMs - toleranceMs && mistakeMs <= predicted.highMs + toleranceMs
+
+export const improves = ({ mistakeMs, correctedMs, longerIsBetter }: Comparison): boolean =>
+  longerIsBetter ? correctedMs > mistakeMs : correctedMs < mistakeMs

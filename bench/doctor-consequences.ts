@@ -1,0 +1,46 @@
+import { execFileSync, spawnSync } from 'node:child_process'
+import { monitorEventLoopDelay } from 'node:perf_hooks'
+import { agrees, type Comparison, improves } from './consequences/comparison.js'
+import { proxyComparisons } from './consequences/proxies.js'
+import { columns, notMeasured, report } from './support/figures.js'
+
+// Runs frequent mistakes, and the corrections of doctor, with the real programs, and compares the result with the predicted consequence.
+// Needs root, nft, haproxy, and nginx with its stream module. The cases mostly wait, so they all run at the same time.
+if (process.argv[2] !== 'isolated') {
+  const { status } = spawnSync('unshare', ['--net', process.execPath, ...process.argv.slice(1), 'isolated'], { stdio: 'inherit' })
+  process.exit(status ?? 1)
+}
+execFileSync('ip', ['link', 'set', 'lo', 'up'])
+
+const delay = monitorEventLoopDelay()
+delay.enable()
+const comparisons: Comparison[] = []
+for (const result of await Promise.allSettled([...proxyComparisons()])) {
+  if (result.status === 'fulfilled') comparisons.push(result.value)
+  else notMeasured(String(result.reason))
+}
+// This process plays all clients and API servers, so its own delays would count as outages.
+if (delay.percentile(99) > 500e6) notMeasured('the computer was too busy')
+
+const shown = (ms: number): string => (Number.isFinite(ms) ? `${(ms / 1000).toFixed(1)} s` : 'no end')
+const rows = comparisons.map((one) => {
+  const { lowMs, highMs } = one.predicted
+  return {
+    rule: one.rule,
+    measured: one.what,
+    predicted: lowMs === highMs ? shown(highMs) : `${shown(lowMs)} to ${shown(highMs)}`,
+    mistake: shown(one.mistakeMs),
+    corrected: shown(one.correctedMs),
+    verdict: [!agrees(one) && 'NOT AS PREDICTED', !improves(one) && 'NOT CORRECTED'].filter(Boolean).join(', ') || 'ok',
+  }
+})
+columns([Object.keys(rows[0] ?? {}), ...rows.map((row) => Object.values(row))])
+const all = { at: 'least', value: comparisons.length } as const
+report(
+  'Consequences that doctor predicts',
+  [
+    { name: 'mistakes with the predicted consequence', unit: '', values: [comparisons.filter(agrees).length], goal: all },
+    { name: 'corrections that help', unit: '', values: [comparisons.filter(improves).length], goal: all },
+  ],
+  { cases: rows },
+)
