@@ -31,7 +31,7 @@ export interface ApiBackend extends Backend {
   checks: ReadonlyMap<Server, HealthCheck | undefined>
   /** The timeout that closes a quiet connection first. */
   idle: Line | undefined
-  /** False if a template or a condition can change its settings. */
+  /** False if a template or a condition can change its settings. Such frontends are left out. */
   isCertain: boolean
   summary: ApiProxy
 }
@@ -151,14 +151,15 @@ const found = new WeakMap<HaproxyConfig, ApiBackend[]>()
 export const apiBackendsOf = (config: HaproxyConfig): ApiBackend[] => {
   const backends =
     found.get(config) ??
-    servingApi(backendsOf(config), cluesOf).map((backend) => {
+    servingApi(backendsOf(config), cluesOf).map((whole) => {
+      const backend = { ...whole, frontends: whole.frontends.filter((one) => one === whole.section || isCertain(one)) }
       const checks = new Map(backend.servers.map((server) => [server, checkOf(config, backend.section, server)]))
       return {
         ...backend,
         config,
         checks,
         idle: idleOf(backend).line,
-        isCertain: [backend.section, ...backend.frontends].every(isCertain),
+        isCertain: isCertain(backend.section),
         summary: summarise(config, backend, checks),
       }
     })

@@ -1,6 +1,7 @@
 import { posix } from 'node:path'
-import { BeyondLimit, checkNesting } from '../limits.js'
+import { checkNesting } from '../limits.js'
 import type { Reader, Siblings, SourceFile } from '../program.js'
+import { checkCount } from '../proxy/limits.js'
 import { hasPlaceholder, templateStatement } from '../proxy/placeholder.js'
 import { checkLine } from './check-line.js'
 import { checkSections } from './check-sections.js'
@@ -9,8 +10,6 @@ import { ancestry, type HaproxyConfig, isBackend, type Line, type Section } from
 import { otherSections, proxySections, removedIn, renamed } from './keywords.js'
 import { splitWords } from './words.js'
 
-/** After so many unknown lines, a file is something else than a configuration of haproxy. */
-const mostUnknown = 1000
 const mostRefusals = 20
 
 /** Reads files one after the other, as haproxy does with several `-f`. */
@@ -22,6 +21,7 @@ class Parser {
   private defaults: Section | undefined
   private current: Section | 'global' | 'other' | undefined
   private doubts = 0
+  private indents = false
 
   private readonly skip: (line: number, reason: string) => void
 
@@ -35,8 +35,7 @@ class Parser {
     if (file.text.startsWith('\uFEFF'))
       this.refuse({ at: at(1) }, 'The file starts with a byte order mark', '# Save the file as UTF-8 without it.')
     for (const [index, text] of texts.entries()) {
-      if (this.config.refusals.length + this.doubts > mostUnknown)
-        throw new BeyondLimit(`more than ${mostUnknown} of its lines are unknown`)
+      checkCount(this.config.refusals.length + this.doubts, 'unknown lines')
       if (!/^\s*(#|$)/.test(text)) this.readLine(text, { at: at(index + 1), ...splitWords(text.replace(/^\uFEFF/, ''), this.environment) })
     }
     const { unclosedLine } = this.conditions
@@ -73,7 +72,7 @@ class Parser {
     else if (line.fault && !hasPlaceholder(text)) this.refuse(line, line.fault, `# Correct the quoting in line ${line.at.line}.`)
     else if (this.current === undefined) this.refuse(line, 'The line is not in a section', `# Move or remove line ${line.at.line}.`)
     else if (this.current === 'global') this.readGlobal(line)
-    else if (this.current !== 'other') this.readProxy(line, this.current)
+    else if (this.current !== 'other') this.readProxy(line, this.current, /^\s/.test(text))
   }
 
   private open(line: Line): void {
@@ -96,7 +95,7 @@ class Parser {
       this.namedDefaults.set(name, section)
       return
     }
-    this.config.sections.push(section)
+    checkCount(this.config.sections.push(section), 'sections')
     if (name === '') this.refuse(line, `${kind} needs a name`, `${kind} NAME`)
     // Before 1.6, an address could follow the name.
     if (kind !== 'backend' && rest[0]?.includes(':')) section.lines.push({ ...line, words: ['bind', rest[0]], raw: ['bind', rest[0]] })
@@ -117,11 +116,12 @@ class Parser {
       )
   }
 
-  private readProxy(line: Line, section: Section): void {
+  private readProxy(line: Line, section: Section, isIndented: boolean): void {
     const keyword = line.words[0] ?? ''
     const [since, now] = [removedIn(keyword), renamed.get(keyword)]
     const current = now ? { ...line, words: [...now, ...line.words.slice(1)], raw: [...now, ...line.raw.slice(1)] } : line
-    section.lines.push(current)
+    checkCount(section.lines.push(current), 'lines in one section')
+    this.indents ||= isIndented
     if (since) {
       this.refuse(line, `${keyword} no longer exists`, now ? current.raw.join(' ') : `# Replace or remove line ${line.at.line}.`, since)
       return
@@ -130,6 +130,8 @@ class Parser {
     if (verdict && 'unknown' in verdict) {
       this.doubts++
       this.skip(line.at.line, `the keyword ${verdict.unknown} is unknown`)
+      // It probably starts a section of a later version.
+      if (this.indents && !isIndented && verdict.unknown === keyword) this.current = 'other'
     } else if (verdict) this.config.refusals.push({ at: line.at, ...verdict })
     else if (/^(timeout|mode|option|retries|server|default-server|bind|http-check)$/.test(keyword) && line.words.some(hasPlaceholder))
       this.skip(line.at.line, 'the value of a variable is unknown')
@@ -137,7 +139,7 @@ class Parser {
 }
 
 const header = /^[ \t]*(?:(?:frontend|backend|listen)[ \t]+[^\s;]|(?:global|defaults)(?:[ \t]*\r?$|[ \t]+[#\w]))/m
-const directive = /^[ \t]*(?:bind|server|mode|timeout|default_backend|maxconn|log|option|stats|daemon)\b[^;{\n]*(?:$|\{[{ ])/m
+const directive = /^[ \t]*(?:bind|server|mode|timeout|default_backend|maxconn|log|option|stats|daemon)\b[^;{#\n]*(?:$|#|\{[{ ])/m
 
 /** A manual, a script or a manifest that quotes a configuration does not start with a section. */
 const recognises = ({ path, text }: SourceFile): boolean => {
@@ -145,7 +147,7 @@ const recognises = ({ path, text }: SourceFile): boolean => {
   if (!header.test(plain) || !directive.test(plain)) return false
   const first = plain.split('\n').find((line) => !/^\s*(#|$|\.[a-z])/.test(line) && !templateStatement(line)) ?? ''
   const keyword = first.trim().split(/\s/, 1)[0] ?? ''
-  if (/\.(md|rst|adoc|html|sh|ya?ml)$/.test(path) || first.trimEnd().endsWith(';')) return false
+  if (/\.(md|rst|adoc|html|sh|ya?ml)$/.test(path) || first.split('#', 1)[0]?.trimEnd().endsWith(';')) return false
   return proxySections.has(keyword) || otherSections.has(keyword) || /^haproxy[^/]*\.(cfg|conf)$/.test(posix.basename(path))
 }
 

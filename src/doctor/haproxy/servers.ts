@@ -1,5 +1,5 @@
 import { type Endpoint, splitEndpoint } from '../proxy/endpoint.js'
-import { ancestry, type Line, type Section } from './config.js'
+import type { Line, Section } from './config.js'
 import { serverValues } from './keywords.js'
 
 /** An option on a line `server` or `default-server`. `index` is its place among the words. */
@@ -46,18 +46,30 @@ const withOptions = (before: ReadonlyMap<string, ServerOption>, line: Line): Map
   return options
 }
 
-/** The servers of a backend. `default-server` applies only to the servers after it. */
-export const serversOf = (section: Section): Server[] => {
-  const servers: Server[] = []
-  let defaults = new Map<string, ServerOption>()
-  for (const line of ancestry(section).flatMap(({ lines }) => lines)) {
+interface Servers {
+  servers: Server[]
+  /** The options of `default-server` at the end of the section. */
+  defaults: Server['options']
+}
+
+const known = new WeakMap<Section, Servers>()
+
+const read = (section: Section): Servers => {
+  const cached = known.get(section)
+  if (cached) return cached
+  const result: Servers = { servers: [], defaults: section.defaults ? read(section.defaults).defaults : new Map() }
+  for (const line of section.lines) {
     const [keyword = '', name = ''] = line.words
     const address = line.words[(firstOption.get(keyword) ?? 0) - 1]
-    if (keyword === 'default-server') defaults = withOptions(defaults, line)
-    else if (address !== undefined) servers.push({ name, line, ...endpointOf(address), options: withOptions(defaults, line) })
+    if (keyword === 'default-server') result.defaults = withOptions(result.defaults, line)
+    else if (address !== undefined) result.servers.push({ name, line, ...endpointOf(address), options: withOptions(result.defaults, line) })
   }
-  return servers
+  known.set(section, result)
+  return result
 }
+
+/** The servers of a backend. `default-server` applies only to the servers after it. */
+export const serversOf = (section: Section): Server[] => read(section).servers
 
 /** A line as it is written, without some options of servers. */
 export const lineWithout = (line: Line, names: readonly string[]): string => {

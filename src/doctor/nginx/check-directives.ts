@@ -12,11 +12,14 @@ const serverParameters = /^(backup|down|resolve|drain|(weight|max_conns|max_fail
 
 const written = (name: string, values: readonly string[]): string => `${[name, ...values].join(' ')};`
 
-const lacksSemicolon = ({ name, at }: Directive): Refusal => ({
-  at,
-  message: `${name} has too many values, probably because ";" is missing`,
-  correction: `# End line ${at.line} with ";".`,
-})
+const lacksSemicolon = ({ name, values, at, endLine }: Directive): Refusal => {
+  const isSimple = single.includes(name) && endLine > at.line
+  return {
+    at,
+    message: `${name} has too many values, probably because ";" is missing`,
+    correction: isSimple ? written(name, values.slice(0, 1)) : `# End line ${at.line} with ";".`,
+  }
+}
 
 const checkUpstreamServer = (directive: Directive): Refusal | undefined => {
   const { at, values } = directive

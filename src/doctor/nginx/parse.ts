@@ -1,5 +1,6 @@
 import { BeyondLimit, checkNesting, limits } from '../limits.js'
 import type { Reader, Siblings, SourceFile } from '../program.js'
+import { checkCount } from '../proxy/limits.js'
 import { checkDirectives } from './check-directives.js'
 import { type Block, blocksNamed, type Directive, type NginxConfig, named, type Refusal } from './config.js'
 import { type Token, tokensOf } from './tokens.js'
@@ -62,7 +63,11 @@ class Parser {
   }
 
   private add(directive: Directive, file: SourceFile, parents: readonly (Directive | undefined)[], block: Block): void {
-    if (directive.name !== 'include' || directive.block) return void block.directives.push(directive)
+    if (directive.name !== 'include' || directive.block) {
+      const count = block.directives.push(directive)
+      if (!/^(map|geo|types)$/.test(parents.findLast((parent) => parent)?.name ?? '')) checkCount(count, 'directives in one block')
+      return
+    }
     const pattern = directive.values[0] ?? ''
     // Every nginx.conf includes these, and they hold nothing about proxies.
     if (/(mime\.types|_params|modules[\w-]*\/\*\.conf)$/.test(pattern)) return

@@ -55,7 +55,15 @@ const oneBackend = (kind: ProxyKind): Rule =>
           ? 'If the API server on this host fails, clients must reach another host by other means.'
           : `If ${server.address} fails, the API is down until it is repaired.`,
         outages: isLocal ? [] : ['control-plane-power', 'apiserver-freeze'].map((fault) => ({ fault, span: 'until repaired' as const })),
-        correction: editsOf(server).addAfter(server, ...[2, 3].map((n) => kind.serverLine(`control-plane-${n}`, `ADDRESS-${n}:${port}`))),
+        correction:
+          proxy.backend === 'proxy_pass'
+            ? [
+                '# Name an upstream in proxy_pass, and define it:',
+                'upstream apiservers {',
+                ...[1, 2, 3].map((n) => `  server ADDRESS-${n}:${port};`),
+                '}',
+              ]
+            : editsOf(server).addAfter(server, ...[2, 3].map((n) => kind.serverLine(`control-plane-${n}`, `ADDRESS-${n}:${port}`))),
       }
     },
   )
