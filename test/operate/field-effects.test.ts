@@ -262,6 +262,11 @@ const effects: Record<string, Effect> = {
   'spec.keep.kubeProxy.mode': { value: 'ipvs', text: 'mode: ipvs', with: { 'spec.keep.kubeProxy.image': 'my/proxy:v1' } },
   'spec.keep.kubeProxy.image': { value: 'my/proxy:v1', text: '"image":"my/proxy:v1"', with: { 'spec.keep.kubeProxy.mode': 'ipvs' } },
   'spec.keep.etcdImage': { value: 'my/etcd:3.6.999-0', text: 'image: my/etcd:3.6.999-0' },
+  'spec.keep.overlappingSubnets': {
+    value: true,
+    text: '10.96.0.0/12',
+    with: { 'spec.network.serviceSubnet': '10.96.0.0/12', 'spec.loadBalancer': undefined },
+  },
   'spec.keep.corefile': { value: true, text: 'lameduck 5s', removes: true },
   'spec.machines[].keep.kubelet': { value: '/opt/kubelet', text: 'ExecStart=/opt/kubelet ', with: kept() },
   'spec.machines[].keep.cgroupDriver': { value: 'cgroupfs', text: 'cgroupDriver: cgroupfs', with: kept() },

@@ -29,7 +29,7 @@ export const disjointSubnets: Rule = ({ cluster, wire }) => {
     ['serviceSubnet', 'podSubnet'],
   ]
   return pairs.flatMap(([a, b]) => {
-    if (b === 'machineSubnet' && cluster.network.zoneSubnets) return []
+    if (b === 'machineSubnet' && (cluster.network.zoneSubnets || cluster.keep?.overlappingSubnets)) return []
     const [one, two] = [parseCidr(cluster.network[a]), parseCidr(cluster.network[b])]
     if (!one || !two || !overlaps(one, two)) return []
     const written = wire.spec.network?.[a] === undefined && wire.spec.network?.[b] !== undefined ? b : a

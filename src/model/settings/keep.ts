@@ -24,7 +24,9 @@ export const machineKeepSettings = {
 export const keepSettings = {
   keep: z
     .strictObject({
-      unverifiedKubelets: flag('API servers do not verify the serving certificates of kubelets. The same holds while any machine has keep.'),
+      unverifiedKubelets: flag(
+        'API servers do not verify the serving certificates of kubelets. The same holds while any machine has keep.',
+      ),
       kubeProxy: z
         .strictObject({
           mode: z.enum(['iptables', 'ipvs']).meta({ description: 'The mode of kube-proxy, instead of nftables.' }),
@@ -37,6 +39,7 @@ export const keepSettings = {
         .regex(/^\S+:v?3\.\d+\.\d+[\w.-]*$/, 'an image whose tag begins with the version of etcd')
         .meta({ description: 'The image of etcd, used while its version is newer than that of quorate.' })
         .optional(),
+      overlappingSubnets: flag('The subnets of pods and Services may overlap that of the machines, as they did before.'),
       corefile: flag('quorate leaves the ConfigMap coredns to you.'),
     })
     .meta({ description: 'Written by quorate adopt: what stays as it was in a cluster that kubeadm built.' })
