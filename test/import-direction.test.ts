@@ -11,7 +11,7 @@ const ranks: readonly (readonly string[])[] = [
   ['drill', 'advise'],
   ['faults'],
   ['report', 'probes', 'run', 'backup'],
-  ['preflight'],
+  ['preflight', 'discover'],
   ['steps'],
   ['check', 'doctor', 'observe', 'plan', 'elect'],
   ['etcd', 'drain'],

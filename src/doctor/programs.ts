@@ -2,6 +2,7 @@ import { nearestWord } from '../base/nearest-word.js'
 import { problemError } from '../model/problem.js'
 import { haproxy } from './haproxy/program.js'
 import { keepalived } from './keepalived/program.js'
+import { liveRules } from './live/rules.js'
 import { nginx } from './nginx/program.js'
 import type { Program, Rule } from './program.js'
 import { namesRule } from './silence.js'
@@ -10,7 +11,7 @@ import { namesRule } from './silence.js'
 export const programs: readonly Program[] = [haproxy, nginx, keepalived]
 
 /** All rules, also those that need no file. */
-export const rules: readonly Rule[] = [...programs.flatMap((program) => program.rules)]
+export const rules: readonly Rule[] = [...programs.flatMap((program) => program.rules), ...liveRules]
 
 /** The rules that `RULE` or `PROGRAM/*` names. Throws if there is none. */
 export const rulesNamed = (pattern: string): Rule[] => {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { rootCertificates } from 'node:tls'
-import { parse } from 'yaml'
+import { contextIn, type KubeconfigFields as Fields, pemField } from '../client/kubeconfig.js'
 import type { TlsIdentity } from '../client/transport.js'
 import { problemError } from '../model/problem.js'
 
@@ -17,14 +17,6 @@ export interface KubernetesAccess {
   namespace?: string
 }
 
-interface Named<T> {
-  name: string
-  cluster?: T
-  user?: T
-  context?: T
-}
-type Fields = Record<string, unknown>
-
 const read = (path: string): string => {
   try {
     return readFileSync(path, 'utf8')
@@ -33,18 +25,19 @@ const read = (path: string): string => {
   }
 }
 
-const pick = (list: unknown, name: unknown, part: 'cluster' | 'user' | 'context', path: string): Fields => {
-  const found = Array.isArray(list) ? (list as Named<Fields>[]).find((one) => one.name === name)?.[part] : undefined
-  if (!found) throw problemError('lock-credentials-invalid', { path, reason: `it has no ${part} "${name ?? ''}"` })
-  return found
+const chosenIn = (path: string, context: string | undefined): ReturnType<typeof contextIn> => {
+  const text = read(path)
+  try {
+    return contextIn(text, context)
+  } catch (cause) {
+    throw problemError('lock-credentials-invalid', { path, reason: (cause as Error).message }, { cause })
+  }
 }
 
 /** PEM text of a field: inline as base64, or from a file relative to the kubeconfig. */
 const pemOf = (fields: Fields, name: string, directory: string): string | undefined => {
-  const inline = fields[`${name}-data`]
-  if (typeof inline === 'string' && inline) return Buffer.from(inline, 'base64').toString('utf8')
-  const file = fields[name]
-  return typeof file === 'string' && file ? read(resolve(directory, file)) : undefined
+  const { text, path } = pemField(fields, name)
+  return path === undefined ? text : read(resolve(directory, path))
 }
 
 /** Host and port of a URL such as https://10.0.0.10:6443. Throws lock-options-invalid. */
@@ -69,16 +62,7 @@ const bearerOf = (user: Fields, directory: string): (() => string) | undefined =
  * program to log in, or disables the verification of the server: then an attacker on the network could grant the lock.
  */
 export const readKubeconfig = (path: string, context?: string): KubernetesAccess => {
-  let config: Fields
-  try {
-    config = (parse(read(path)) ?? {}) as Fields
-  } catch (cause) {
-    if ((cause as { problem?: unknown }).problem) throw cause
-    throw problemError('lock-credentials-invalid', { path, reason: (cause as Error).message.split('\n')[0] ?? '' }, { cause })
-  }
-  const chosen = pick(config.contexts, context ?? config['current-context'], 'context', path)
-  const cluster = pick(config.clusters, chosen.cluster, 'cluster', path)
-  const user = pick(config.users, chosen.user, 'user', path)
+  const { context: chosen, cluster, user } = chosenIn(path, context)
   if (cluster['insecure-skip-tls-verify'])
     throw problemError('lock-credentials-invalid', { path, reason: 'it sets insecure-skip-tls-verify' })
   if (user.exec || user['auth-provider'])

@@ -1,8 +1,9 @@
 /**
- * What was read from files, hosts and the API of any cluster, as plain data. It never contains a private key, a token or the keys of
- * Secrets: such values are replaced with `hiddenValue`, and such files have only a digest.
+ * What was read from files, hosts and the API of any cluster, as plain data. From a live cluster it contains no private key and no login of a
+ * kubeconfig: they read `hiddenValue`. A key for Secrets reads `hiddenValue` and its digest. Other passwords in files are still there.
  */
 
+import type { MachineSpec, Role, SshAccess } from './cluster.js'
 import type { EtcdFacts } from './observed.js'
 
 /** Valid base64, so that a kubeconfig with it still loads. */
@@ -44,6 +45,8 @@ export interface SurveyedProcess {
   flags: Record<string, string>
   /** Path of the program, in its container if it has one. */
   executable: string
+  /** Paths on the host, by the name of each flag that names a file or folder. In a container, they can differ from the flag. */
+  paths: Record<string, string>
   /** The systemd service that runs it. Absent in a container. */
   unit?: string
   /** The manifest of the static pod that runs it. */
@@ -55,7 +58,7 @@ export interface SurveyedProcess {
 export interface SurveyedCertificate {
   /** Of the file, or of the kubeconfig that contains it. */
   path: string
-  /** The first certificate of the file. */
+  /** Of a file with authorities, each has an entry. Of other files, only the first certificate. */
   pem: string
   /** Common name. */
   subject: string
@@ -68,8 +71,8 @@ export interface SurveyedCertificate {
 export interface LiveHost {
   /** Its own address in the cluster: that of its node or etcd member, otherwise the one at which it was reached. */
   address: string
-  /** What ssh connected to: an address, a host name or an alias of ssh_config. */
-  destination: string
+  /** The login that has worked, for the cluster file. */
+  login: Pick<MachineSpec, 'hostName' | 'ssh'>
   hostname: string
   /** ID and VERSION_ID of os-release: `debian 12`. */
   os: string
@@ -78,17 +81,25 @@ export interface LiveHost {
   /** IPv4 addresses with prefix length, by interface. They include a virtual IP that it holds. */
   addresses: Record<string, string[]>
   processes: SurveyedProcess[]
+  /** Programs that do not run although they have a static pod or an enabled service, as these would start them. */
+  stopped: SurveyedProcess[]
   /** The services of these programs that exist, also stopped ones, by full name. `files`: the unit and its drop-ins. */
   units: Record<string, { active: boolean; enabled: boolean; files: string[] }>
   /** Of installed programs, as they print it: `{ kubelet: 'v1.34.3', kubeadm: 'v1.34.3', containerd: '1.6.20', haproxy: '2.6.12' }`. */
   versions: Record<string, string>
   /** Listening TCP sockets. The address of a wildcard is `*`. */
   listeners: { address: string; port: number; program?: string }[]
+  /** Addresses in its neighbour table, with their hardware addresses. */
+  neighbours: Record<string, string>
+  /** Whether it has quorate's record of a cluster file. */
+  managed: boolean
   /** net.ipv4.ip_nonlocal_bind */
   nonlocalBind: boolean
   certificates: SurveyedCertificate[]
   /** sha256 by path: of keys, the encryption configuration and other files that flags name and that may be secret. */
   digests: Record<string, string>
+  /** The number of keys in each file with which the API server verifies tokens. */
+  publicKeys: Record<string, number>
   /** The programs that keepalived's configuration names, by path. null = it does not exist. */
   scripts: Record<string, { mode: number; owner: string } | null>
   /** What the host resolves the names of API servers in its files to. */
@@ -143,7 +154,9 @@ export interface UnreachedHost {
   name: string
   address: string
   /** Why it counts as part of the cluster. */
-  roles: ('control-plane' | 'etcd' | 'worker' | 'balancer')[]
+  roles: Role[]
+  /** The login that was tried. */
+  ssh: SshAccess
   reason: string
 }
 
@@ -160,6 +173,10 @@ export interface Survey {
 
 export const processOf = (host: SurveyedHost, program: SurveyedProgram): SurveyedProcess | undefined =>
   host.live?.processes.find((one) => one.program === program)
+
+/** Also if it is stopped. */
+export const programOf = (host: SurveyedHost, program: SurveyedProgram): SurveyedProcess | undefined =>
+  processOf(host, program) ?? host.live?.stopped.find((one) => one.program === program)
 
 export const textOf = (host: SurveyedHost, path: string | undefined): string | undefined =>
   host.files.find((file) => file.path === path)?.text

@@ -1,28 +1,70 @@
-import { defineCommand } from '../command.js'
+import { problemError } from '../../model/problem.js'
+import { defineCommand, type Given } from '../command.js'
+import type { Context } from '../context.js'
+import { loginFlags, loginIn } from '../login-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
+
+const usage = (what: string): Error => problemError('invalid-usage', { command: 'adopt', what, remedy: 'quorate adopt --help' })
+
+const observe = async (given: Given, context: Context): Promise<number> => {
+  const [{ withProgress }, { observedText }, { pasteable }, verbs] = await Promise.all([
+    import('../progress/stream.js'),
+    import('../draw/observed-cluster.js'),
+    import('../../machine/process.js'),
+    context.load.verbs(),
+  ])
+  const { output, name, identity, knownHosts, jump } = given.flags
+  const request = { hosts: given.args, ...loginIn(given), ...(typeof name === 'string' ? { name } : {}) }
+  const result = await withProgress('adopt', context, output, (run) => verbs.observe({ ...request, ...run, signal: context.signal }))
+  const flags = Object.entries({ '--identity': identity, '--known-hosts': knownHosts, '--jump': jump })
+  const login = flags.map(([flag, value]) => (value ? ` ${pasteable([flag, String(value)])}` : '')).join('')
+  if (!(await printStructured(result, output, context))) context.out.write(observedText(result, login))
+  return 0
+}
+
+const forget = async ({ args: [name = '', more], flags }: Given, context: Context): Promise<number> => {
+  if (more !== undefined || flags.observe) throw usage('--forget takes only the name of one cluster')
+  const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
+  const result = await withProgress('adopt', context, flags.output, (run) => verbs.forget(name, { ...run, signal: context.signal }))
+  if (!(await printStructured(result, flags.output, context)))
+    context.out.write(`This computer has forgotten ${name} and its credentials. Nothing was changed on the cluster.\n`)
+  return 0
+}
 
 export const adopt = defineCommand({
   path: 'adopt',
   summary: 'Operate a cluster that was built from another computer',
   about:
-    'Copies what this computer needs to operate a cluster from a control plane, over SSH: the certificate authorities and the last applied cluster file. Writes the file to the current folder and never replaces an existing one.',
-  arguments: [{ name: 'host', about: 'A control plane: USER@HOST, with :PORT when it is not 22', required: true }],
+    'Copies what this computer needs to operate a cluster from a control plane, over SSH: the certificate authorities and the last applied cluster file. Writes the file to the current folder and never replaces an existing one.\nWith --observe, finds a kubeadm cluster from any of its machines and installs nothing. Then status, check, backup, drill, kubectl and ssh work with its name.',
+  arguments: [
+    {
+      name: 'host',
+      about: 'A control plane: USER@HOST, with :PORT when it is not 22. With --observe, any machines of the cluster',
+      required: true,
+      variadic: true,
+    },
+  ],
   flags: [
     outputFlag(['text', 'json', 'yaml'], 'The copied files'),
-    { flags: '--identity <file>', about: 'Private key for SSH; by default what ssh_config and the agent offer' },
-    { flags: '--known-hosts <file>', about: 'known_hosts file; by default your own' },
+    { flags: '--observe', about: 'Only observe a cluster that kubeadm has built; run it again after the cluster has changed' },
+    { flags: '--name <name>', about: "Name of the cluster on this computer; by default kubeadm's clusterName" },
+    { flags: '--forget', about: 'Remove the observed cluster with this name, and its credentials, from this computer' },
+    ...loginFlags,
   ],
-  examples: [{ run: 'quorate adopt root@10.0.0.21', why: 'on the computer of a second operator, or after the first one was lost' }],
+  examples: [
+    { run: 'quorate adopt root@10.0.0.21', why: 'on the computer of a second operator, or after the first one was lost' },
+    { run: 'quorate adopt --observe admin@10.0.0.21 --name shop', why: 'check, back up and drill a kubeadm cluster as it is' },
+    { run: 'quorate adopt --forget shop', why: 'stop observing it' },
+  ],
   changes: 'Nothing on the cluster. Writes keys to the state directory and the cluster file to the current folder.',
   exits: [0, 1, 5, 130],
   run: async (given, context) => {
+    if (given.flags.forget) return forget(given, context)
+    if (given.flags.observe) return observe(given, context)
+    if (given.args.length > 1 || given.flags.name !== undefined) throw usage('further hosts and --name need --observe')
     const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
-    const { output, identity, knownHosts } = given.flags
-    const request = {
-      host: given.args[0] ?? '',
-      ...(typeof identity === 'string' ? { identityFile: identity } : {}),
-      ...(typeof knownHosts === 'string' ? { knownHostsFile: knownHosts } : {}),
-    }
+    const { output } = given.flags
+    const request = { host: given.args[0] ?? '', ...loginIn(given) }
     const result = await withProgress('adopt', context, output, (run) => verbs.adopt({ ...request, ...run, signal: context.signal }))
     if (await printStructured(result, output, context)) return 0
     const { cluster, file, by, at, generation } = result

@@ -1,32 +1,59 @@
 import { problemError } from '../../model/problem.js'
-import { defineCommand } from '../command.js'
+import { defineCommand, type Given } from '../command.js'
 import { sizeOf } from '../context.js'
+import { loginFlags, loginIn } from '../login-flags.js'
 import { outputFlag, printStructured } from '../output/format.js'
+
+const wrongUse = (given: Given): string | undefined => {
+  const { args, flags } = given
+  if (args.length === 0 && (flags.ssh || !flags.kubeconfig)) return `${flags.ssh ? 'host' : 'path'} is missing`
+  if (args.length > 0 && flags.kubeconfig && !flags.ssh) return '--kubeconfig examines a live cluster, so it takes no paths'
+  if (flags.context && !flags.kubeconfig) return '--context needs --kubeconfig'
+  return !flags.ssh && Object.keys(loginIn(given)).length > 0 ? '--identity, --known-hosts and --jump need --ssh' : undefined
+}
 
 export const doctor = defineCommand({
   path: 'doctor',
   summary: 'Find what makes any cluster highly available in name only',
-  about: `Reads the configuration of haproxy, nginx, keepalived, etcd and kubeadm, systemd units, static pod manifests and kubeconfigs. With a folder for each host, it also compares the hosts. Needs no root and no cluster file.
+  about: `Reads the configuration of haproxy, nginx, keepalived, etcd and kubeadm, systemd units, static pod manifests and kubeconfigs. With a folder for each host, it also compares the hosts. Needs no root and no cluster file. With --ssh or --kubeconfig, examines a live cluster and changes nothing on it.
 Each finding has its consequence and the corrected lines. It is an error if a program cannot start, if one failure stops the API for 15 s or more, if normal use is cut off, or if data is open to the network. Passwords are never printed.`,
-  arguments: [{ name: 'path', about: 'Files and folders', required: true, variadic: true, completes: 'file' }],
+  arguments: [
+    {
+      name: 'path',
+      about: 'Files and folders; with --ssh, hosts: USER@HOST, with :PORT when it is not 22',
+      variadic: true,
+      completes: 'file',
+    },
+  ],
   flags: [
+    { flags: '--ssh', about: 'Examine a live cluster over SSH. One host is enough: doctor finds the others' },
+    { flags: '--kubeconfig <file>', about: 'Examine a live cluster through its API' },
+    { flags: '--context <name>', about: 'Context of that kubeconfig; by default the current one' },
+    ...loginFlags,
     { flags: '--ignore <rule>', about: 'Silence RULE or PROGRAM/*; with @HOST or @FILE only there. Can be repeated', kind: 'list' },
     outputFlag(['text', 'json', 'yaml']),
   ],
   examples: [
     { run: 'quorate doctor /etc/haproxy /etc/keepalived', why: 'this host' },
     { run: 'quorate doctor lb-1 lb-2 cp-1 cp-2 cp-3', why: 'a folder with copies for each host' },
+    { run: 'quorate doctor --ssh admin@10.0.0.21', why: 'a live cluster, with all its machines' },
+    { run: 'quorate doctor --kubeconfig admin.conf', why: 'what the API alone shows' },
     { run: 'quorate doctor hosts --ignore etcd/quorum -o json', why: 'in a pipeline' },
   ],
   changes: 'Nothing.',
-  exits: [0, 4],
+  exits: [0, 1, 4, 5],
   run: async (given, context) => {
+    const what = wrongUse(given)
+    if (what) throw problemError('invalid-usage', { command: 'doctor', what, remedy: 'quorate doctor --help' })
     const [verb, { diagnosisText }] = await Promise.all([import('../../operate/commands/doctor.js'), import('../draw/diagnosis.js')])
     const ignore = [given.flags.ignore ?? []].flat().flatMap((one) => String(one).split(','))
-    const diagnosis = await verb.doctor({ paths: given.args, ignore, cwd: context.cwd, signal: context.signal })
+    const { kubeconfig, context: named } = given.flags as Record<string, string | undefined>
+    const sources = given.flags.ssh ? { paths: [], hosts: given.args, ...loginIn(given) } : { paths: given.args }
+    const diagnosis = await verb.doctor({ ...sources, kubeconfig, context: named, ignore, cwd: context.cwd, signal: context.signal })
     if (!(await printStructured(diagnosis, given.flags.output, context)))
       context.out.write(diagnosisText(diagnosis, context.outPalette, Math.min(sizeOf(context.out).columns, 120), context.verbose))
-    if (given.args.length > 0 && diagnosis.examined.length === 0) throw problemError('doctor-examined-nothing', {})
+    if (given.args.length > 0 && diagnosis.examined.length + diagnosis.findings.length === 0)
+      throw problemError('doctor-examined-nothing', {})
     return diagnosis.findings.some(({ severity }) => severity === 'error') ? 4 : 0
   },
 })

@@ -1,11 +1,18 @@
+import { resolve } from 'node:path'
+import type { CommonLogin } from '../../discover/logins.js'
 import { type Diagnosis, examine } from '../../doctor/examine.js'
 import { rulesNamed } from '../../doctor/programs.js'
 import { readPaths } from '../../doctor/read-paths.js'
 import type { Survey } from '../../model/survey.js'
 
-export interface DoctorRequest {
+export interface DoctorRequest extends CommonLogin {
   /** Files and folders. */
   paths: readonly string[]
+  /** Machines of a live cluster, from which all others are found: HOST or USER@HOST, each with an optional :PORT. They replace `paths`. */
+  hosts?: readonly string[]
+  /** Path of a kubeconfig for a live cluster, and one of its contexts. Default: the current context. */
+  kubeconfig?: string | undefined
+  context?: string | undefined
   /** Findings to silence: `RULE` or `PROGRAM/*`, optionally with `@HOST` or `@FILE`. */
   ignore?: readonly string[]
   /** For relative paths. Default: that of the process. */
@@ -13,7 +20,19 @@ export interface DoctorRequest {
   signal?: AbortSignal
 }
 
-const surveyOf = ({ paths, cwd = process.cwd(), signal }: DoctorRequest): Promise<Survey> => readPaths(paths, cwd, signal)
+/** The code for live clusters is loaded only for them. */
+const surveyOf = async ({ paths, hosts = [], kubeconfig, context, cwd = process.cwd(), ...rest }: DoctorRequest): Promise<Survey> => {
+  const { signal } = rest
+  const ofApi =
+    kubeconfig === undefined
+      ? undefined
+      : await (await import('../../discover/survey-kubeconfig.js')).surveyKubeconfig(resolve(cwd, kubeconfig), {
+          context,
+          ...(signal ? { signal } : {}),
+        })
+  if (hosts.length === 0) return ofApi ?? readPaths(paths, cwd, signal)
+  return (await import('../../discover/survey-cluster.js')).surveyCluster({ ...rest, hosts, ...(ofApi ? { ofApi } : {}) })
+}
 
 /** Reads configuration and applies the rules. Needs no cluster file, state directory or bundle. */
 export const doctor = async (request: DoctorRequest): Promise<Diagnosis> => {

@@ -1,0 +1,20 @@
+import { X509Certificate } from 'node:crypto'
+import { pemBlocks } from '../base/pem.js'
+import type { SurveyedCertificate } from '../model/survey.js'
+
+const describe = (path: string, pem: string): SurveyedCertificate[] => {
+  try {
+    const { subject = '', validTo, ca, subjectAltName = '' } = new X509Certificate(pem)
+    const names = [...subjectAltName.matchAll(/(?:DNS|IP Address):([^,]+)/g)].map(([, name = '']) => name)
+    return [{ path, pem, subject: /^CN=(.*)$/m.exec(subject)?.[1] ?? '', notAfterMs: Date.parse(validTo), isAuthority: ca, names }]
+  } catch {
+    // The program that uses a damaged file does not run, which is reported.
+    return []
+  }
+}
+
+/** All certificates of a text with authorities, otherwise the first. */
+export const certificatesIn = (path: string, text: string): SurveyedCertificate[] => {
+  const all = pemBlocks(text, 'CERTIFICATE').flatMap((pem) => describe(path, pem))
+  return all[0]?.isAuthority ? all : all.slice(0, 1)
+}

@@ -1,0 +1,59 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { resolve } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { reasonOf } from '../base/reason.js'
+import type { KubeconfigFields } from '../client/kubeconfig.js'
+
+/** `users[].user.exec` of a kubeconfig. */
+export interface ExecConfig {
+  apiVersion?: string
+  command?: string
+  args?: string[] | null
+  env?: { name: string; value: string }[] | null
+  installHint?: string
+  interactiveMode?: string
+  provideClusterInfo?: boolean
+}
+
+export interface ExecStatus {
+  token?: string
+  clientCertificateData?: string
+  clientKeyData?: string
+}
+
+/** A person may have to log in with a browser. */
+const timeoutMs = 5 * 60_000
+
+/**
+ * Runs the login program of the user's own kubeconfig, as kubectl does (client.authentication.k8s.io). It shares the terminal. Throws an
+ * Error that quotes nothing of its output.
+ */
+export const runLogin = async (exec: ExecConfig, cluster: KubeconfigFields, folder: string, signal?: AbortSignal): Promise<ExecStatus> => {
+  const { apiVersion, command = '', args, env, installHint, interactiveMode, provideClusterInfo } = exec
+  const interactive = interactiveMode !== 'Never' && process.stdin.isTTY === true
+  const info = { apiVersion, kind: 'ExecCredential', spec: { interactive, ...(provideClusterInfo ? { cluster } : {}) } }
+  const child = spawn(command.includes('/') ? resolve(folder, command) : command, args ?? [], {
+    env: {
+      ...process.env,
+      ...Object.fromEntries((env ?? []).map(({ name, value }) => [name, value])),
+      KUBERNETES_EXEC_INFO: JSON.stringify(info),
+    },
+    stdio: [interactive ? 'inherit' : 'ignore', 'pipe', 'inherit'],
+    signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]),
+  })
+  const [output, [status]] = await Promise.all([text(child.stdout), once(child, 'exit')]).catch((cause: NodeJS.ErrnoException) => {
+    const reason =
+      cause.code === 'ENOENT' ? `is not installed${installHint ? `. ${installHint.trim()}` : ''}` : `failed: ${reasonOf(cause)}`
+    throw new Error(`its login program ${command} ${reason}`, { cause })
+  })
+  if (status !== 0) throw new Error(`its login program ${command} ended with status ${status}`)
+  const none = new Error(`its login program ${command} printed no ExecCredential`)
+  try {
+    const found: ExecStatus = JSON.parse(output).status
+    if (found.token || found.clientKeyData) return found
+  } catch {
+    // The message of the parser can quote a token.
+  }
+  throw none
+}

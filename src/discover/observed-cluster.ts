@@ -1,0 +1,148 @@
+import { posix } from 'node:path'
+import { addressAt, parseCidr } from '../base/ipv4.js'
+import { defaults } from '../config/defaults.js'
+import { examine } from '../doctor/examine.js'
+import type { Finding } from '../doctor/finding.js'
+import { instanceOn, proxyOn } from '../doctor/live/balancers.js'
+import { dnsPodsOf } from '../doctor/live/placement.js'
+import { addressesOf, apiServerOn, apiServersOf } from '../doctor/live/topology.js'
+import type { Cluster, MachineSpec } from '../model/cluster.js'
+import type { Observation, ObservedFinding, ObservedMachine, ObservedProxy, StartedBy } from '../model/observation.js'
+import { hasAddress, programOf, type Survey, type SurveyedHost, type SurveyedProcess } from '../model/survey.js'
+import { etcdFilesOn } from './credentials.js'
+import { kubeadmConfigOf } from './endpoint.js'
+import { machinesOf } from './machines.js'
+import { timingIn } from './timing.js'
+
+const defined = <T extends object>(values: { [K in keyof T]: T[K] | undefined }): T =>
+  Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as T
+
+const startedBy = ({ unit, manifest }: SurveyedProcess): StartedBy => defined<StartedBy>({ unit, manifest })
+
+const proxyOf = (survey: Survey, host: SurveyedHost, machines: readonly MachineSpec[]): ObservedProxy | undefined => {
+  const proxy = proxyOn(survey, host)
+  const process = proxy && programOf(host, proxy.program)
+  if (!proxy || !process) return undefined
+  const servers = proxy.servers.flatMap(({ name, address }) => {
+    const addresses = addressesOf(survey, address, host)
+    const owner =
+      survey.hosts.find((one) => addresses.some((at) => hasAddress(one, at))) ?? machines.find((one) => addresses.includes(one.address))
+    return owner ? [[name, owner.name]] : []
+  })
+  return defined<ObservedProxy>({
+    ...startedBy(process),
+    kind: proxy.program,
+    config: process.configs[0] ?? proxy.at.file,
+    // In a container, the path is not that of the host.
+    socket: process.unit ? proxy.statsSocket : undefined,
+    backend: { name: proxy.backend, servers: Object.fromEntries(servers) },
+    check: proxy.check?.kind,
+  })
+}
+
+const memberOf = (survey: Survey, name: string, process?: SurveyedProcess): ObservedMachine['etcd'] => {
+  const seen = survey.etcd?.find(({ machine }) => machine === name)
+  if (!seen) return undefined
+  const all = survey.etcd?.flatMap(({ members = [] }) => members) ?? []
+  const member =
+    all.find(({ id }) => id === seen.memberId) ?? all.find(({ clientUrls }) => clientUrls.some((url) => url.endsWith(`//${seen.endpoint}`)))
+  const scheme = member?.clientUrls[0]?.startsWith('http:') ? 'http' : 'https'
+  return {
+    ...(process && startedBy(process)),
+    name: member?.name ?? name,
+    clientUrl: `${scheme}://${seen.endpoint.replace(/^\w+:\/\//, '')}`,
+    peerUrl: member?.peerUrls[0] ?? '',
+    dataDir: posix.normalize(process?.paths['data-dir'] ?? '/var/lib/etcd'),
+  }
+}
+
+const machineOf = (survey: Survey, { name, address, roles }: MachineSpec, machines: readonly MachineSpec[]): ObservedMachine => {
+  const host = survey.hosts.find((one) => one.name === name)
+  if (!host) {
+    const port = apiServersOf(survey).find((one) => one.name === name)?.port
+    const noLogin = survey.unreached?.find((one) => one.name === name)?.reason ?? 'it was not read'
+    return defined<ObservedMachine>({ noLogin, apiServer: port === undefined ? undefined : { port }, etcd: memberOf(survey, name) })
+  }
+  const [apiServer, keepalived] = [
+    programOf(host, 'kube-apiserver'),
+    roles.includes('balancer') ? programOf(host, 'keepalived') : undefined,
+  ]
+  const starter = (process: SurveyedProcess | undefined): StartedBy | undefined => process && startedBy(process)
+  const etcdTls = etcdFilesOn(host)
+  return defined<ObservedMachine>({
+    interface: Object.entries(host.live?.addresses ?? {}).find(([, list]) => list.some((one) => one.startsWith(`${address}/`)))?.[0],
+    apiServer: apiServer && { ...startedBy(apiServer), port: apiServerOn(host)?.port ?? 6443, ...(etcdTls ? { etcdTls } : {}) },
+    controllerManager: starter(programOf(host, 'kube-controller-manager')),
+    scheduler: starter(programOf(host, 'kube-scheduler')),
+    kubelet: starter(programOf(host, 'kubelet')),
+    etcd: memberOf(survey, name, programOf(host, 'etcd')),
+    proxy: roles.includes('balancer') ? proxyOf(survey, host, machines) : undefined,
+    keepalived: keepalived && { ...startedBy(keepalived), config: keepalived.configs[0] ?? '' },
+  })
+}
+
+const findingOf = ({ rule, severity, host, at, message, consequence, outages = [] }: Finding): ObservedFinding =>
+  defined<ObservedFinding>({
+    ...{ rule, severity, host, at, message, consequence },
+    faults: outages.map(({ fault }) => fault),
+    outageMs: Object.fromEntries(outages.map(({ fault, span }) => [fault, span === 'until repaired' ? null : span.highMs])),
+  })
+
+/** Of a dual-stack list, the IPv4 subnet. */
+const subnetIn = (...lists: unknown[]): string | undefined => lists.flatMap((list) => String(list).split(',')).find((one) => parseCidr(one))
+
+const networkOf = (survey: Survey): Cluster['network'] => {
+  const { podSubnet, serviceSubnet, dnsDomain = defaults.dnsDomain } = kubeadmConfigOf(survey)?.networking ?? {}
+  const host = survey.hosts.find((one) => programOf(one, 'kube-apiserver'))
+  const own = Object.values(host?.live?.addresses ?? {})
+    .flat()
+    .find((one) => one.startsWith(`${host?.live?.address}/`) && parseCidr(one))
+  return {
+    podSubnet: subnetIn(podSubnet, host && programOf(host, 'kube-controller-manager')?.flags['cluster-cidr']) ?? defaults.podSubnet,
+    serviceSubnet:
+      subnetIn(serviceSubnet, host && programOf(host, 'kube-apiserver')?.flags['service-cluster-ip-range']) ?? defaults.serviceSubnet,
+    machineSubnet: own ? `${addressAt(own, 0)}/${own.split('/')[1]}` : '0.0.0.0/0',
+    dnsDomain: String(dnsDomain),
+    plugin: { kind: 'none' },
+  }
+}
+
+/** The cluster of a survey that has an API and an endpoint. `named`: the hosts that the user has named. */
+export const observedCluster = (
+  survey: Survey,
+  name: string,
+  named: readonly string[],
+  at = new Date(),
+): Cluster & { observed: Observation } => {
+  const { api, endpoint = { host: '', port: 6443 } } = survey
+  const found = machinesOf(survey)
+  const details = new Map(found.map((machine) => [machine.name, machineOf(survey, machine, found)]))
+  const kind = [...details.values()].find(({ proxy }) => proxy)?.proxy?.kind
+  // keepalived without a proxy is a kind of load balancer that quorate knows only from outside.
+  const machines = found
+    .map((machine) => (kind ? machine : { ...machine, roles: machine.roles.filter((role) => role !== 'balancer') }))
+    .filter(({ roles }) => roles.length > 0)
+  const dns = api?.deployments?.find(({ metadata }) => metadata.name === 'coredns')
+  const hasKubeProxy = api?.daemonSets?.some(({ metadata }) => metadata.name === 'kube-proxy' && metadata.namespace === 'kube-system')
+  const address = endpoint.address ?? endpoint.host
+  return {
+    name,
+    kubernetesVersion: api?.version?.replace(/[-+].*/, '') ?? '',
+    endpoint: { address, port: endpoint.port, ...(endpoint.host === endpoint.address ? {} : { name: endpoint.host }) },
+    balancer: kind ? `${kind}-keepalived` : 'external',
+    timing: 'standard',
+    network: networkOf(survey),
+    virtualRouterId: survey.hosts.map((host) => instanceOn(survey, host)?.routerId).find(Boolean) ?? 1,
+    etcd: {},
+    dns: { replicas: dns?.spec?.replicas ?? dnsPodsOf(survey).length, ...(dns ? {} : { enabled: false }) },
+    ...(hasKubeProxy ? {} : { kubeProxy: { enabled: false } }),
+    machines,
+    observed: {
+      at: at.toISOString(),
+      named: [...named],
+      timing: timingIn(survey),
+      machines: Object.fromEntries(machines.map((machine) => [machine.name, details.get(machine.name) ?? {}])),
+      findings: examine(survey).findings.map(findingOf),
+    },
+  }
+}

@@ -1,0 +1,106 @@
+import { X509Certificate } from 'node:crypto'
+import { reasonOf } from '../base/reason.js'
+import type { Endpoint } from '../client/connection.js'
+import { type HttpAnswer, HttpClient, type HttpRequest } from '../client/http.js'
+import { ApiError, jsonOf } from '../client/kubernetes-error.js'
+import { listObjects } from '../client/kubernetes-list.js'
+import type { Survey, SurveyedApi, SurveyedObject } from '../model/survey.js'
+import { certificatesIn } from './certificates.js'
+
+class TokenClient extends HttpClient {
+  constructor(
+    target: Endpoint,
+    private readonly token: string | undefined,
+  ) {
+    super(target, 10_000)
+  }
+
+  override request(request: HttpRequest): Promise<HttpAnswer> {
+    return super.request(this.token ? { ...request, headers: { ...request.headers, authorization: `Bearer ${this.token}` } } : request)
+  }
+}
+
+const system = 'namespaces/kube-system'
+const configMapPaths = [
+  ...['kubeadm-config', 'kubelet-config', 'kube-proxy', 'coredns', 'cilium-config'].map((name) => `${system}/configmaps/${name}`),
+  'namespaces/kube-public/configmaps/cluster-info',
+]
+
+const plain = ({ metadata, ...object }: SurveyedObject): SurveyedObject => {
+  const { managedFields: _, ...rest } = metadata as SurveyedObject['metadata'] & { managedFields?: unknown }
+  return { ...object, metadata: rest }
+}
+
+const addressesIn = ({ endpoints, ports }: SurveyedObject): string[] =>
+  (endpoints ?? []).flatMap(({ addresses }: { addresses: string[] }) => addresses.map((address) => `${address}:${ports?.[0]?.port}`))
+
+/** A kubelet may read only this older kind. */
+const asSlice = ({ metadata, subsets }: SurveyedObject): SurveyedObject => ({
+  metadata,
+  endpoints: [{ addresses: subsets?.[0]?.addresses?.map(({ ip }: { ip: string }) => ip) ?? [] }],
+  ports: subsets?.[0]?.ports,
+})
+
+/**
+ * Reads what the login may read, with GET only. Throws the errors of the client if the server does not respond or does not accept the login.
+ * `server` is the URL for messages.
+ */
+export const surveyApi = async (
+  server: string,
+  { token, ...target }: Endpoint & { token?: string | undefined },
+  signal?: AbortSignal,
+): Promise<{ api: SurveyedApi } & Pick<Survey, 'unexamined'>> => {
+  const http = new TokenClient(target, token)
+  const call = signal ? { signal } : {}
+  const refused = new Map<string, string[]>()
+  const get = async (path: string): Promise<SurveyedObject> =>
+    jsonOf(await http.request({ method: 'GET', path, ...call }), http.endpoint, `GET ${path}`)
+  const list = async (path: string): Promise<SurveyedObject[]> => (await listObjects<SurveyedObject>(http, path, call)).items.map(plain)
+  const attempt = <T>(what: string, work: Promise<T>): Promise<T | undefined> =>
+    work.catch((error: unknown) => {
+      signal?.throwIfAborted()
+      const status = error instanceof ApiError ? error.status : undefined
+      const reason = status === 403 ? 'this login may not read that' : reasonOf(error)
+      if (status !== 404) refused.set(reason, [...(refused.get(reason) ?? []), what])
+      return undefined
+    })
+  try {
+    const { gitVersion } = await get('/version')
+    const raw = http.peerCertificate?.raw
+    const [certificate] = raw ? certificatesIn(server, new X509Certificate(raw).toString()) : []
+    const slice = get('/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes').catch(async () =>
+      asSlice(await get('/api/v1/namespaces/default/endpoints/kubernetes')),
+    )
+    const [nodes, pods, daemonSets, deployments, services, kubernetes, apiServers, ...maps] = await Promise.all([
+      attempt('nodes', list('/api/v1/nodes')),
+      attempt('pods of kube-system', list(`/api/v1/${system}/pods`)),
+      attempt('DaemonSets', list('/apis/apps/v1/daemonsets')),
+      attempt('Deployments of kube-system', list(`/apis/apps/v1/${system}/deployments`)),
+      attempt('Services of kube-system', list(`/api/v1/${system}/services`)),
+      attempt('the Service kubernetes', get('/api/v1/namespaces/default/services/kubernetes').then(plain)),
+      attempt('the addresses of the API servers', slice.then(addressesIn)),
+      ...configMapPaths.map((path) => attempt(`the ConfigMap ${path.split('/').at(-1)}`, get(`/api/v1/${path}`))),
+    ])
+    const found = {
+      certificate,
+      nodes,
+      pods,
+      daemonSets,
+      deployments,
+      services: services && [...services, ...(kubernetes ? [kubernetes] : [])],
+      apiServers,
+    }
+    // Bootstrap tokens sign cluster-info, and the names of the signatures contain their ids.
+    const dataOf = ({ data = {} }: SurveyedObject): Record<string, string> =>
+      Object.fromEntries(Object.entries<string>(data).filter(([key]) => !key.startsWith('jws-')))
+    const api = {
+      server,
+      version: String(gitVersion),
+      ...Object.fromEntries(Object.entries(found).filter(([, value]) => value !== undefined)),
+      configMaps: Object.fromEntries(maps.flatMap((map) => (map ? [[map.metadata.name, dataOf(map)]] : []))),
+    }
+    return { api, unexamined: [...refused].map(([reason, what]) => ({ what: what.sort().join(', '), reason })) }
+  } finally {
+    http.close()
+  }
+}

@@ -1,0 +1,96 @@
+import { hasAddress, processOf, programOf } from '../../model/survey.js'
+import type { Rule } from '../program.js'
+import { instanceOn, proxyOn } from './balancers.js'
+import { addressesOf, nodeAddressOf } from './topology.js'
+
+const holderLost = [{ fault: 'holder-power', span: 'until repaired' as const }]
+
+export const virtualIpHolders: Rule = {
+  id: 'cluster/virtual-ip-holders',
+  title: 'The virtual IP is on no host, or on several',
+  explanation: `Exactly one load balancer must have the virtual IP. Two have it if they do not receive each other's adverts: a firewall
+drops the IP protocol 112, the network drops multicast, or their settings differ. It also stays behind if keepalived was
+killed. None has it if all checks fail. Doctor reads the hosts within a few seconds, so run it again to rule out a failover.`,
+  *check({ survey }) {
+    const address = survey.endpoint?.address ?? ''
+    const balancers = survey.hosts.filter((host) => host.live && (instanceOn(survey, host) || programOf(host, 'kube-vip')?.manifest))
+    const holders = balancers.filter((host) => hasAddress(host, address))
+    const [first, second] = holders
+    // With BGP, every host of kube-vip has the address.
+    const usesVrrp = balancers.length > 0 && balancers.every((host) => instanceOn(survey, host))
+    if (!usesVrrp) return
+    const mayBeElsewhere =
+      survey.unreached?.some(({ roles }) => roles.includes('balancer') || roles.includes('control-plane')) ||
+      balancers.length < 2 ||
+      survey.hosts.some(({ live }) => live?.neighbours[address])
+    if (second)
+      yield {
+        message: `${holders.map(({ name }) => name).join(' and ')} have the virtual IP ${address} at the same time.`,
+        consequence: 'Connections break whenever a client or router learns the other hardware address.',
+        harm: 'cuts-normal-use',
+        correction: [
+          '# Allow the IP protocol 112 between the load balancers, and look whether their adverts arrive:',
+          'tcpdump -n ip proto 112',
+        ],
+      }
+    else if (first && !processOf(first, 'keepalived'))
+      yield {
+        host: first.name,
+        message: `${first.name} has the virtual IP ${address}, but its keepalived does not run.`,
+        consequence: `If the proxy on ${first.name} fails, the address stays there, and the API is down until somebody logs in.`,
+        outages: [{ fault: 'proxy-stop', span: 'until repaired' }],
+        correction: ['systemctl restart keepalived'],
+      }
+    else if (!first && !mayBeElsewhere)
+      yield {
+        message: `None of ${balancers.map(({ name }) => name).join(', ')} has the virtual IP ${address}.`,
+        consequence: 'The API is down now for every client of the endpoint.',
+        harm: 'cuts-normal-use',
+        correction: ['# Look why keepalived does not take it:', 'journalctl -u keepalived -n 50'],
+      }
+  },
+}
+
+export const oneLoadBalancer: Rule = {
+  id: 'cluster/one-load-balancer',
+  title: 'The endpoint is the address of one load balancer',
+  explanation: `The endpoint of the cluster is the own address of a host with haproxy or nginx, and nothing moves it to another host. Several
+control planes do not help if the one machine before them fails.`,
+  *check({ survey }) {
+    const { endpoint } = survey
+    if (!endpoint || addressesOf(survey, endpoint.host).length !== 1) return
+    // Programs such as Pacemaker add their address after the host's own.
+    const host = survey.hosts.find(({ live }) =>
+      Object.values(live?.addresses ?? {}).some(([own]) => own?.startsWith(`${endpoint.address}/`) && !own.endsWith('/32')),
+    )
+    const listens = host && proxyOn(survey, host)?.listeners.some(({ port }) => port === endpoint.port)
+    if (host && listens && !instanceOn(survey, host))
+      yield {
+        host: host.name,
+        message: `The endpoint ${endpoint.host} is the own address of ${host.name}.`,
+        consequence: `If ${host.name} fails, the API is down until it is back.`,
+        outages: holderLost,
+        correction: ['# Add a second load balancer, and let keepalived move the address of the endpoint between them.'],
+      }
+  },
+}
+
+export const nodeHasVirtualIp: Rule = {
+  id: 'cluster/node-has-virtual-ip',
+  title: 'A node has registered the virtual IP as its address',
+  explanation: `Without --node-ip, kubelet chooses an address of the host, which can be the virtual IP. When that moves, requests for this
+node reach another one.`,
+  *check({ survey }) {
+    const address = survey.endpoint?.address
+    if (!survey.hosts.some((host) => instanceOn(survey, host))) return
+    for (const node of survey.api?.nodes?.filter((one) => nodeAddressOf(one) === address) ?? []) {
+      const { name } = node.metadata
+      yield {
+        host: name,
+        message: `The node ${name} has the virtual IP ${address} as its address.`,
+        consequence: `After a failover, logs, exec and the pod network of ${name} fail until its kubelet restarts.`,
+        correction: [`KUBELET_EXTRA_ARGS=--node-ip=${survey.hosts.find((one) => one.name === name)?.live?.address ?? 'ADDRESS'}`],
+      }
+    }
+  },
+}

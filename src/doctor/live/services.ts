@@ -1,0 +1,39 @@
+import type { Survey, SurveyedHost, SurveyedProcess } from '../../model/survey.js'
+import type { Rule } from '../program.js'
+import { instanceOn, proxyOn } from './balancers.js'
+
+/** A host can also have a web server or an etcd that the cluster does not use. */
+const serves = (survey: Survey, host: SurveyedHost, { program }: SurveyedProcess): boolean => {
+  if (program === 'keepalived') return instanceOn(survey, host) !== undefined
+  if (program === 'etcd') return survey.etcd?.some(({ machine }) => machine === host.name) === true
+  if (program === 'kubelet') return survey.api?.nodes?.some(({ metadata }) => metadata.name === host.name) === true
+  return program.startsWith('kube-') || proxyOn(survey, host)?.program === program
+}
+
+export const notRunning: Rule = {
+  id: 'cluster/not-running',
+  title: 'A component does not run, or will not after a reboot',
+  explanation: `While the other hosts work, nobody notices that a standby is down, or that its service was started by hand and never
+enabled. The cluster then has less redundancy than its configuration shows.`,
+  *check({ survey }) {
+    for (const host of survey.hosts) {
+      const { stopped = [], processes = [], units = {} } = host.live ?? {}
+      const consequence = 'The cluster then survives one failure less.'
+      for (const { program, unit, manifest } of stopped.filter((one) => serves(survey, host, one)))
+        yield {
+          host: host.name,
+          message: `${program} does not run, although ${unit ?? manifest} is there.`,
+          consequence: consequence.replace('then ', ''),
+          correction: [unit ? `journalctl -u ${unit} -n 50` : 'journalctl -u kubelet -n 50'],
+        }
+      for (const { program, unit = '' } of processes.filter((one) => serves(survey, host, one)))
+        if (units[unit]?.enabled === false)
+          yield {
+            host: host.name,
+            message: `${unit} runs, but is not enabled.`,
+            consequence: `After a reboot, ${program} may not start. ${consequence}`,
+            correction: [`systemctl enable ${unit}`],
+          }
+    }
+  },
+}
