@@ -9,6 +9,8 @@ import type { HostFacts, Running, Unit } from './host-facts.js'
 export interface Found {
   process: SurveyedProcess
   runs: boolean
+  /** It runs in a pod that is not static. */
+  isFromApi?: boolean
   locate: (path: string) => string
 }
 
@@ -103,7 +105,7 @@ export const findPrograms = ({ running, units }: HostFacts, manifests: readonly 
     const isPod = one.cgroup.includes('kubepods')
     const pod = isPod || one.inContainer ? pods.find(({ program }) => program === one.program) : undefined
     if (isPod && !pod && !inAnyPod.includes(one.program)) return []
-    return [foundOf(one, pod, pod || one.inContainer ? undefined : unitOf(one, units))]
+    return [{ ...foundOf(one, pod, pod || one.inContainer ? undefined : unitOf(one, units)), isFromApi: isPod && !pod }]
   })
   const isMissing = (program: SurveyedProgram): boolean => !started.some(({ process }) => process.program === program)
   const services = surveyedPrograms.filter(isMissing).flatMap((program) => {

@@ -64,7 +64,8 @@ const wantedOn = (facts: HostFacts, programs: readonly Found[]): Wanted[] => {
   const isControlPlane = programs.some(({ process }) => process.program === 'kube-apiserver')
   const plain = [...units.flatMap((unit) => [...unit.files, ...unit.environmentFiles]), ...(isControlPlane ? [rootKubeconfig] : [])]
   return [
-    ...programs.flatMap(filesOfProgram),
+    // The files of a DaemonSet are in the API.
+    ...programs.filter(({ isFromApi }) => !isFromApi).flatMap(filesOfProgram),
     ...plain.map((pattern): Wanted => ({ kind: 'text', pattern })),
     ...hostNames(programs.flatMap(etcdHosts)),
     ...usualFiles,

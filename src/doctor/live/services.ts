@@ -1,4 +1,4 @@
-import type { Survey, SurveyedHost, SurveyedProcess } from '../../model/survey.js'
+import { hasAddress, programOf, type Survey, type SurveyedHost, type SurveyedProcess } from '../../model/survey.js'
 import type { Rule } from '../program.js'
 import { instanceOn, proxyOn } from './balancers.js'
 
@@ -18,12 +18,19 @@ enabled. The cluster then has less redundancy than its configuration shows.`,
   *check({ survey }) {
     for (const host of survey.hosts) {
       const { stopped = [], processes = [], units = {} } = host.live ?? {}
-      const consequence = 'The cluster then survives one failure less.'
+      const naming = survey.hosts.find((other) => instanceOn(survey, other)?.peers.some((peer) => hasAddress(host, peer)))
+      if (naming && !programOf(host, 'keepalived'))
+        yield {
+          host: host.name,
+          message: `keepalived neither runs nor is enabled, although ${naming.name} has this host as its peer.`,
+          consequence: 'This host does not take over the virtual IP.',
+          correction: ['systemctl enable --now keepalived'],
+        }
       for (const { program, unit, manifest } of stopped.filter((one) => serves(survey, host, one)))
         yield {
           host: host.name,
           message: `${program} does not run, although ${unit ?? manifest} is there.`,
-          consequence: consequence.replace('then ', ''),
+          consequence: 'The cluster survives one failure less.',
           correction: [unit ? `journalctl -u ${unit} -n 50` : 'journalctl -u kubelet -n 50'],
         }
       for (const { program, unit = '' } of processes.filter((one) => serves(survey, host, one)))
@@ -31,7 +38,7 @@ enabled. The cluster then has less redundancy than its configuration shows.`,
           yield {
             host: host.name,
             message: `${unit} runs, but is not enabled.`,
-            consequence: `After a reboot, ${program} may not start. ${consequence}`,
+            consequence: `After a reboot, ${program} may not start. The cluster then survives one failure less.`,
             correction: [`systemctl enable ${unit}`],
           }
     }
