@@ -98,6 +98,14 @@ const traceOf = async (spec: CommandSpec, flags: readonly string[]): Promise<str
 
 /** Flags that work only together with others. */
 const needed: Record<string, readonly string[]> = {
+  'adopt --name': ['--observe'],
+  'doctor --ssh': ['x'],
+  'doctor --ignore': ['x'],
+  'doctor --output': ['x'],
+  'doctor --context': ['--kubeconfig', 'x'],
+  'doctor --identity': ['--ssh', 'x'],
+  'doctor --known-hosts': ['--ssh', 'x'],
+  'doctor --jump': ['--ssh', 'x'],
   'init --force': ['--file', 'existing.yaml'],
   'status --interval': ['--watch'],
   'check --interval': ['--watch'],

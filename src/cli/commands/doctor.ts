@@ -45,7 +45,9 @@ Each finding has its consequence and the corrected lines. It is an error if a pr
   run: async (given, context) => {
     const what = wrongUse(given)
     if (what) throw problemError('invalid-usage', { command: 'doctor', what, remedy: 'quorate doctor --help' })
-    const [verb, { diagnosisText }] = await Promise.all([import('../../operate/commands/doctor.js'), import('../draw/diagnosis.js')])
+    // For files, it must start fast.
+    const loading = given.flags.ssh || given.flags.kubeconfig ? context.load.verbs() : import('../../operate/commands/doctor.js')
+    const [verb, { diagnosisText }] = await Promise.all([loading, import('../draw/diagnosis.js')])
     const ignore = [given.flags.ignore ?? []].flat().flatMap((one) => String(one).split(','))
     const { kubeconfig, context: named } = given.flags as Record<string, string | undefined>
     const sources = given.flags.ssh ? { paths: [], hosts: given.args, ...loginIn(given) } : { paths: given.args }

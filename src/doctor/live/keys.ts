@@ -1,5 +1,5 @@
-import { X509Certificate } from 'node:crypto'
 import { programOf, type SurveyedHost, textOf } from '../../model/survey.js'
+import { sameKey } from '../../pki/same-key.js'
 import type { Rule } from '../program.js'
 import { yamlIn } from './topology.js'
 
@@ -13,9 +13,9 @@ const differs = (flag: string, a: SurveyedHost, b: SurveyedHost): boolean => {
 
 const shareNoAuthority = (flag: string) => (a: SurveyedHost, b: SurveyedHost) => {
   const [one = [], other = []] = [a, b].map((host) =>
-    (host.live?.certificates ?? []).filter(({ path }) => path === pathOf(host, flag)).map(({ pem }) => new X509Certificate(pem).publicKey),
+    (host.live?.certificates ?? []).filter(({ path }) => path === pathOf(host, flag)).map(({ pem }) => pem),
   )
-  return one.length > 0 && other.length > 0 && !one.some((key) => other.some((theirs) => key.equals(theirs)))
+  return one.length > 0 && other.length > 0 && !one.some((key) => other.some((theirs) => sameKey(key, theirs)))
 }
 
 /** While a key is replaced, API servers sign with different keys and accept both. */

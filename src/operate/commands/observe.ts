@@ -1,4 +1,3 @@
-import { X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { readdir, rm, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -16,6 +15,7 @@ import type { Observation } from '../../model/observation.js'
 import { problem, problemError } from '../../model/problem.js'
 import { programOf, type Survey, textOf } from '../../model/survey.js'
 import { renderKubeconfig } from '../../pki/kubeconfig.js'
+import { sameKey } from '../../pki/same-key.js'
 import { userEndpointUrl } from '../../render/endpoint.js'
 import { ownerOf } from '../access/ownership.js'
 import { type Target, targetOf } from '../access/place.js'
@@ -76,11 +76,11 @@ const credentialsOf = async (survey: Survey, { hosts, machineOf }: Reach, host: 
 
 /** An authority that was issued again, or is being replaced, still identifies its cluster. */
 const isSameCluster = (...both: [Credentials, Credentials]): boolean => {
-  const [a = [], b = []] = both.map(({ api }) => pemBlocks(api.ca, 'CERTIFICATE').map((pem) => new X509Certificate(pem).publicKey))
-  return a.some((key) => b.some((other) => key.equals(other)))
+  const [a = [], b = []] = both.map(({ api }) => pemBlocks(api.ca, 'CERTIFICATE'))
+  return a.some((key) => b.some((other) => sameKey(key, other)))
 }
 
-const observedHere = async (): Promise<ObservedRecord[]> => {
+export const observedHere = async (): Promise<ObservedRecord[]> => {
   const names = await readdir(join(stateRoot(), 'clusters')).catch(() => [])
   // A record that cannot be read is replaced by the next survey with its name.
   const records = await Promise.all(names.map((name) => readObserved(stateOf(name, 'hosts')).catch(() => undefined)))
