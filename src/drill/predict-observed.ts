@@ -40,13 +40,14 @@ const serviceRestart = span(0, 3000, 'refused until the proxy has restarted')
 const unknownBalancer = span(0, 60_000, 'the health checks of the balancer are not known')
 
 /** What the proxies add to the outage, because they lack quorate's health gate, retries or check of /readyz. */
-const proxyDelay = (key: PredictionKey, cluster: Cluster, { timing, machines }: Observation): Span[] => {
+const proxyDelay = ({ id, predicted: key }: FaultSpec, cluster: Cluster, { timing, machines }: Observation): Span[] => {
   const checks = Object.values(machines).flatMap(({ proxy }) => (proxy ? [proxy.check] : []))
   const isEnded = key === 'api-server-killed' || key === 'api-server-stopped'
   const isGone = key === 'control-plane-lost' || key === 'control-plane-stopped'
   if (!isEnded && !isGone && key !== 'api-server-frozen' && !losesStore(key, cluster)) return []
   if (!hasVirtualIp(cluster)) return [unknownBalancer]
   const asksServer = checks.every((check) => check === 'http' || check === 'custom')
+  if (id === 'large-packets-lost' && !asksServer) return [unbounded('the check of the proxy needs only small packets')]
   if (isEnded) return [backendDetectMs(timing), ...(asksServer ? [] : [usedTooEarlyMs()])]
   if (!losesStore(key, cluster)) return [backendDetectMs(timing)]
   if (!asksServer) return [unbounded('the proxy does not ask /readyz, so it keeps using an API server without etcd')]
@@ -60,7 +61,7 @@ export const observedSpan = (usual: Span, spec: FaultSpec, cluster: Cluster, obs
   const found = slowestOf(
     ...spansOf(spec, cluster),
     usual,
-    ...proxyDelay(key, cluster, observed),
+    ...proxyDelay(spec, cluster, observed),
     ...(key === 'proxy-killed' ? [serviceRestart] : []),
     // A keepalived that starts again removes the address before a standby has missed it.
     ...(key === 'vrrp-killed' ? [virtualIpMoveMs(observed.timing)] : []),

@@ -14,8 +14,8 @@ const withKubeProxy: Condition = {
   otherwise: 'the cluster has no workers, or kube-proxy is not enabled',
 }
 
-const ownUnit = ({ observed }: Cluster): string | undefined =>
-  observed && 'with some systemd units, all containers of the node end with containerd'
+const ownUnit = ({ observed, machines }: Cluster): string | undefined =>
+  observed || machines.some(({ keep }) => keep) ? 'with some systemd units, all containers of the node end with containerd' : undefined
 
 /** Programs of nodes, and DNS. */
 export const nodeFaults: readonly FaultSpec[] = [

@@ -41,7 +41,8 @@ export const lookForSetAside = async (
   return { items: found.flat(), unknown }
 }
 
-const advice = 'quorate only observes this cluster. Repair it with your own tools, or take it over first: quorate adopt'
+const advice =
+  'quorate only observes this cluster, so repair it with your own tools. If you have changed its machines on purpose, run quorate adopt --observe again'
 
 /** The remedies of problems name commands that an observed cluster refuses. */
 const withAdvice = (results: readonly CheckResult[]): CheckResult[] =>
