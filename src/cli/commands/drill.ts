@@ -28,7 +28,7 @@ const list = async (file: string | undefined, given: Given, context: Context): P
     import('../../report/left-out.js'),
     import('../../report/format.js'),
   ])
-  const { plan, cluster } = await verbs.planFaults(file, selectionOf(given), { emit: () => {} })
+  const { plan, cluster } = await verbs.planFaults(file, selectionOf(given), { emit: () => {}, signal: context.signal })
   const value = { cluster: cluster.name, faults: plan.steps.map((one) => one.planned), leftOut: plan.leftOut }
   if (await printStructured(value, given.flags.output, context)) return 0
   const seconds = plan.steps.reduce((sum, { spec }) => sum + spec.holdMs + spec.settleMs, 0) / 1000
@@ -50,7 +50,7 @@ const list = async (file: string | undefined, given: Given, context: Context): P
 /** On hosts, shows what the drill will do and asks for the name of the cluster. Undefined if nobody gave one. */
 const confirm = async (file: string | undefined, given: Given, context: Context): Promise<string | undefined> => {
   const [verbs, { drillWarning }] = await Promise.all([context.load.verbs(), import('../draw/drill-warning.js')])
-  const { cluster, lab, plan } = await verbs.planFaults(file, selectionOf(given), { emit: () => {} })
+  const { cluster, lab, plan } = await verbs.planFaults(file, selectionOf(given), { emit: () => {}, signal: context.signal })
   return lab ? undefined : askName(drillWarning(cluster, plan), given, context)
 }
 

@@ -18,7 +18,7 @@ const loginMs = 8000
 const setAsideMs = 3000
 
 /** Logs in to all hosts. This can take seconds, for example through a jump host, and must not count as a late response of a machine. */
-const logIn = async ({ cluster, fleet, ctx: { signal } }: Session): Promise<void> => {
+export const logIn = async ({ cluster, fleet, ctx: { signal } }: Session): Promise<void> => {
   if (fleet.isLab) return
   const options = { timeoutMs: loginMs, ...(signal ? { signal } : {}) }
   await Promise.allSettled(withLogins(cluster).machines.map(({ name }) => fleet.machine(name).exec(['true'], options)))
