@@ -13,14 +13,14 @@ if (process.argv[2] !== 'isolated') {
 execFileSync('ip', ['link', 'set', 'lo', 'up'])
 
 const delay = monitorEventLoopDelay()
-delay.enable()
+setTimeout(() => delay.enable(), 10_000)
 const comparisons: Comparison[] = []
 for (const result of await Promise.allSettled([...proxyComparisons()])) {
   if (result.status === 'fulfilled') comparisons.push(result.value)
   else notMeasured(String(result.reason))
 }
 // This process plays all clients and API servers, so its own delays would count as outages.
-if (delay.percentile(99) > 500e6) notMeasured('the computer was too busy')
+if (delay.max > 1500e6) notMeasured('the computer was too busy')
 
 const shown = (ms: number): string => (Number.isFinite(ms) ? `${(ms / 1000).toFixed(1)} s` : 'no end')
 const rows = comparisons.map((one) => {

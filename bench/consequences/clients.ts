@@ -1,13 +1,17 @@
 import { once } from 'node:events'
 import { get } from 'node:https'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { createSecureContext } from 'node:tls'
 
 const everyMs = 400
 /** A request that takes longer counts as failed. One retry after a connect timeout of a second does not. */
 const patienceMs = 2500
 
+/** A context for each request would take most of the processor time. */
+const tls = { secureContext: createSecureContext() }
+
 const open = (host: string, path: string, limitMs: number) =>
-  get({ host, port: 8443, path, agent: false, rejectUnauthorized: false, signal: AbortSignal.timeout(limitMs) })
+  get({ host, port: 8443, path, agent: false, rejectUnauthorized: false, ...tls, signal: AbortSignal.timeout(limitMs) })
 
 /** Whether a request on a new connection succeeds in time. */
 export const succeeds = (host: string, limitMs = patienceMs): Promise<boolean> =>

@@ -142,7 +142,8 @@ const run = async (one: Case, text: string, network: string): Promise<number> =>
     const watching = one.measure === 'life of a watch' ? await watch(host, runMs) : undefined
     if (one.fault && !watching && !(await succeeds(host))) throw new Error(`${one.rule}: the proxy does not work before the fault`)
     if (one.fault) servers[0]?.suffer(one.fault)
-    return await (watching?.closedMs ?? (one.measure === 'outage' ? outageMs(host, runMs) : longestWaitMs(host, runMs)))
+    return await (watching?.closedMs ??
+      (one.measure === 'outage' ? outageMs(host, one.fault ? runMs : 10_000) : longestWaitMs(host, runMs)))
   } finally {
     proxy.kill('SIGKILL')
     for (const server of servers) server.close()
@@ -169,8 +170,12 @@ const compare = async (one: Case, index: number): Promise<Comparison> => {
   }
 }
 
-/** Starts all cases of haproxy and nginx. It makes 198.18.0.0/15 local, so it needs a network namespace of its own. */
+/**
+ * Starts the cases of haproxy and nginx, or those whose rules are in QUORATE_BENCH_ONLY.
+ * It makes 198.18.0.0/15 local, so it needs a network namespace of its own.
+ */
 export const proxyComparisons = (): Promise<Comparison>[] => {
   execFileSync('ip', ['route', 'add', 'local', '198.18.0.0/15', 'dev', 'lo'])
-  return cases.map(compare)
+  const only = process.env.QUORATE_BENCH_ONLY?.split(',')
+  return cases.filter(({ rule }) => only?.includes(rule) ?? true).map(compare)
 }
