@@ -19,6 +19,8 @@ export interface Siblings {
    * as not examined. Ends the parsing if there are too many includes; the parser counts their depth with `checkNesting`.
    */
   include(pattern: string, from: SourceFile, line: number): SourceFile[]
+  /** Makes a file that the parser found by itself a part of this one, such as a drop-in. */
+  merge(part: SourceFile): void
   /** Names what the parser does not understand. `reason` is a phrase such as "the directive foo is unknown". */
   skip(file: SourceFile, line: number | undefined, reason: string): void
 }

@@ -1,14 +1,18 @@
 import { nearestWord } from '../base/nearest-word.js'
 import { problemError } from '../model/problem.js'
+import { etcd } from './etcd/rules.js'
 import { haproxy } from './haproxy/program.js'
 import { keepalived } from './keepalived/program.js'
+import { certificates } from './kubernetes/certificates.js'
+import { kubernetes } from './kubernetes/program.js'
 import { liveRules } from './live/rules.js'
 import { nginx } from './nginx/program.js'
 import type { Program, Rule } from './program.js'
 import { namesRule } from './silence.js'
+import { systemd } from './systemd/rules.js'
 
 /** The programs whose files doctor reads. */
-export const programs: readonly Program[] = [haproxy, nginx, keepalived]
+export const programs: readonly Program[] = [haproxy, nginx, keepalived, etcd, kubernetes, certificates, systemd]
 
 /** All rules, also those that need no file. */
 export const rules: readonly Rule[] = [...programs.flatMap((program) => program.rules), ...liveRules]

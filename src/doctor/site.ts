@@ -43,6 +43,7 @@ const attempt = <Config>(reader: Reader<Config>, file: SourceFile, files: readon
       for (const one of found) used.add(one)
       return found
     },
+    merge: (part) => void included.add(part),
     skip: (where, line, reason) => void skipped.push({ what: `${nameOf(where)}${line === undefined ? '' : `:${line}`}`, reason }),
     include: (pattern, from, line) => {
       const found = findFiles(files, pattern, from)
@@ -76,6 +77,14 @@ const beyondLimits = ({ text }: SourceFile): string | undefined => {
   return undefined
 }
 
+const copyEnding = /(\.(sample|example|default|dist|bak|backup|old|orig|save|dpkg-\w+|ucf-\w+|rpm(new|save))[\d._-]*|~)$/
+
+/** Samples and backups beside their original, which the program does not read unless a pattern includes them. */
+const copiesAmong = (files: readonly SourceFile[]): SourceFile[] => {
+  const paths = new Set(files.map(({ path }) => path))
+  return files.filter(({ path }) => copyEnding.test(path) && paths.has(path.replace(copyEnding, '')))
+}
+
 /** Gives access to the parsed files of a survey. A host with an empty name holds the files whose host is unknown. */
 export const openSite = (survey: Survey): OpenSite => {
   const unexamined: Unexamined[] = [...survey.unexamined]
@@ -89,11 +98,15 @@ export const openSite = (survey: Survey): OpenSite => {
       }),
   )
   const examined = new Map<SourceFile, Set<string>>()
-  const recognised = new Set<SourceFile>()
+  const copies = new Set(hosts.flatMap(copiesAmong))
+  for (const copy of copies) unexamined.push({ what: nameOf(copy), reason: 'it is a sample or a backup of the file beside it' })
+  const recognised = new Set(copies)
   const cache = new Map<string, readonly Parsed<unknown>[]>()
   const parseAll = <Config>(reader: Reader<Config>): Parsed<Config>[] =>
     hosts
-      .flatMap((files) => outermost(files.filter((file) => reader.recognises(file)).map((file) => attempt(reader, file, files))))
+      .flatMap((files) =>
+        outermost(files.filter((file) => !copies.has(file) && reader.recognises(file)).map((file) => attempt(reader, file, files))),
+      )
       .flatMap(({ file, config, included, used, skipped }) => {
         for (const one of skipped) unexamined.push(one)
         if (skipped.length > 0) recognised.add(file)

@@ -1,5 +1,6 @@
 import { limits } from '../../doctor/limits.js'
 import type { Rule } from '../../doctor/program.js'
+import { mostParts } from '../../doctor/proxy/limits.js'
 import { generatedNote, markdownTable } from './markdown.js'
 
 const limitRows = [
@@ -7,6 +8,7 @@ const limitRows = [
   ['Length of a line', `${limits.lineCharacters} characters`, 'the file is not examined'],
   ['Nested blocks or includes', `${limits.nesting}`, 'the file is not examined'],
   ['Included files of one configuration', `${limits.includes}`, 'the file is not examined'],
+  ['Sections of haproxy, lines of a section, directives of a block of nginx', `${mostParts}`, 'the file is not examined'],
   ['Nested folders', `${limits.folderDepth}`, 'the folder is not examined'],
   ['Files and folders', `${limits.entries}`, 'nothing is examined (Q8002)'],
   ['Size of all files', `${limits.totalBytes / 2 ** 20} MiB`, 'nothing is examined (Q8002)'],

@@ -5,7 +5,7 @@ import { type Span, span } from './span.js'
  * The leader of controller-manager or scheduler ended. Its lease expires, minus the time since its last renewal. A standby checks once per
  * retry period with a jitter of 1.2 (client-go, leaderelection.go: JitterFactor).
  */
-export const leaseTakeoverMs = (timing: Timing): Span => {
+export const leaseTakeoverMs = (timing: { lease: Pick<Timing['lease'], 'durationMs' | 'retryMs'> }): Span => {
   const { durationMs, retryMs } = timing.lease
   return span(durationMs - retryMs, durationMs + 2.2 * retryMs, `leader lease of ${durationMs / 1000} s`)
 }

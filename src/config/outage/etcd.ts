@@ -5,7 +5,7 @@ import { type Span, span } from './span.js'
  * The leader ended. Each follower waits for a random time of one to two election timeouts since the last heartbeat (raft,
  * resetRandomizedElectionTimeout), then requests votes. The upper limit allows for one exchange of pre-vote and vote.
  */
-export const etcdElectionMs = (timing: Timing): Span => {
+export const etcdElectionMs = (timing: { etcd: Pick<Timing['etcd'], 'electionMs' | 'heartbeatMs'> }): Span => {
   const { electionMs, heartbeatMs } = timing.etcd
   return span(electionMs - heartbeatMs, 2 * electionMs + 2 * heartbeatMs, `etcd election, ${electionMs} ms`)
 }

@@ -1,0 +1,39 @@
+import { processOf } from '../../model/survey.js'
+import { known } from '../formats/setting.js'
+import { type Url, urlOf, urlsOf } from '../formats/url.js'
+import type { Site } from '../program.js'
+import { etcdReader, type Member } from './reader.js'
+
+export const membersOf = (site: Site): Member[] => site.read(etcdReader).map(({ config }) => config)
+
+export const valueIn = (member: Member, name: string): string | undefined => known(member.flags.get(name))?.value
+
+export const urlsIn = (member: Member, name: string): Url[] => urlsOf(valueIn(member, name))
+
+/** The setting is known to be absent. */
+export const lacks = (member: Member, name: string): boolean => member.isComplete && !member.flags.has(name)
+
+export interface Peer {
+  name: string
+  url: Url | undefined
+}
+
+/** The entries of initial-cluster. A member with several URLs has several. */
+export const peersIn = (list: string | undefined): Peer[] =>
+  (list ?? '')
+    .split(',')
+    .filter(Boolean)
+    .map((entry) => {
+      const at = entry.indexOf('=')
+      return at < 0 ? { name: entry, url: undefined } : { name: entry.slice(0, at), url: urlOf(entry.slice(at + 1)) }
+    })
+
+export const peersOf = (member: Member): Peer[] => peersIn(valueIn(member, 'initial-cluster'))
+
+/** Its initial-cluster is the whole cluster, not a step of its growth. */
+export const isFounder = (member: Member): boolean =>
+  !member.isOfKubeadm && (member.flags.get('initial-cluster-state')?.value ?? 'new') !== 'existing'
+
+/** It has data, so that etcd ignores the settings that begin with `initial`. */
+export const isRunning = ({ survey }: Site, { file }: Member): boolean =>
+  survey.hosts.some((host) => host.name === file.host && processOf(host, 'etcd'))

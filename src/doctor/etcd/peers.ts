@@ -1,0 +1,174 @@
+import type { Mistake } from '../finding.js'
+import { written } from '../formats/command-line.js'
+import { placeOfSetting } from '../formats/setting.js'
+import { isAddress, isLoopback, isWildcard, type Url } from '../formats/url.js'
+import type { Rule } from '../program.js'
+import { nameOf } from '../site.js'
+import { isFounder, isRunning, lacks, membersOf, peersOf, urlsIn, valueIn } from './member.js'
+import type { Member } from './reader.js'
+
+const advertise = 'initial-advertise-peer-urls'
+const exits = 'Without data, as at its first start or after a rebuild, this member exits at once.'
+const staysOut = 'The member runs, but never joins the others, so the cluster has one member less than you count on.'
+
+const about = (member: Member, name: string, message: string, consequence: string, right: string): Mistake => ({
+  ...placeOfSetting(member.flags.get(name) ?? member),
+  message,
+  consequence,
+  harm: 'cannot-start',
+  correction: [right.startsWith('#') ? right : written(member, name, right)],
+})
+
+/** Two names, or a name and an address, can stand for the same host. */
+const differ = (a: Url, b: Url): boolean =>
+  a.scheme !== b.scheme || a.port !== b.port || (a.host !== b.host && [a, b].every(({ host }) => isAddress(host) || host === 'localhost'))
+
+/** The member against its own entry in initial-cluster. */
+const entryMistake = (member: Member): Mistake | undefined => {
+  const peers = peersOf(member)
+  if (peers.length === 0 || peers.some(({ url }) => !url)) return undefined
+  const list = peers.map(({ name, url }) => `${name.trim()}=${url?.text}`).join()
+  const spaced = peers.find(({ name }) => name !== name.trim())
+  if (spaced)
+    return about(
+      member,
+      'initial-cluster',
+      `The space before ${spaced.name.trim()} is a part of its name.`,
+      `With this line, ${spaced.name.trim()} does not find itself and exits.`,
+      list,
+    )
+  const owners = new Map<string | undefined, string>()
+  for (const { name, url } of peers) {
+    const other = owners.get(url?.text)
+    if (other)
+      return about(
+        member,
+        'initial-cluster',
+        `${other} and ${name} have the same URL ${url?.text}.`,
+        exits,
+        '# Give each member the address of its own machine.',
+      )
+    owners.set(url?.text, name)
+  }
+  const name = lacks(member, 'name') ? 'default' : valueIn(member, 'name')
+  if (name === undefined) return undefined
+  const advertised = urlsIn(member, advertise)
+  const owner = advertised.map(({ text }) => owners.get(text)).find(Boolean)
+  const own = peers.flatMap((peer) => (peer.name === name && peer.url ? peer.url : []))
+  if (own.length === 0)
+    return about(member, 'name', `initial-cluster has no member with the name "${name}".`, exits, owner ?? peers[0]?.name ?? '')
+  if ((member.flags.get('initial-cluster-state')?.value ?? 'new') !== 'new') return undefined
+  const right = own.map(({ text }) => text).join()
+  if (owner && owner !== name)
+    return about(
+      member,
+      advertise,
+      `${name} advertises the URL that initial-cluster gives to ${owner}.`,
+      exits,
+      `# Name this member ${owner}, or give it the address of ${name} everywhere: ${right}`,
+    )
+  if (lacks(member, advertise) && own.every(({ host }) => isAddress(host) && !isLoopback(host)) && !member.flags.has('listen-peer-urls'))
+    return about(member, advertise, `${name} advertises localhost, but initial-cluster has ${right}.`, exits, right)
+  const wrong = advertised.find((url) => own.every((one) => differ(url, one)))
+  return wrong && about(member, advertise, `${name} advertises ${wrong.text}, but initial-cluster has ${right}.`, exits, right)
+}
+
+/** Where it listens, against where the others look for it. */
+const listenMistake = (member: Member): Mistake | undefined => {
+  const [url] = urlsIn(member, advertise)
+  const others = peersOf(member).filter(({ name }) => name !== valueIn(member, 'name'))
+  const listens = urlsIn(member, 'listen-peer-urls')
+  if (!url || others.length === 0 || isLoopback(url.host) || (listens.length === 0 && !lacks(member, 'listen-peer-urls'))) return undefined
+  const mistake = (message: string): Mistake =>
+    about(member, 'listen-peer-urls', message, staysOut, `${url.scheme}://${isAddress(url.host) ? url.host : '0.0.0.0'}:${url.port}`)
+  if (listens.every(({ host }) => isLoopback(host)))
+    return mistake(`The member advertises ${url.text}, but listens for peers only on loopback.`)
+  const reached = listens.filter(({ host, port }) => port === url.port && (isWildcard(host) || host === url.host || !isAddress(url.host)))
+  if (reached.some(({ scheme }) => scheme === url.scheme)) return undefined
+  const found = mistake(`The member advertises ${url.text}, but listens on ${listens.map(({ text }) => text).join(', ')}.`)
+  const isOfOther = listens.some(({ host }) => host !== url.host && others.some((peer) => peer.url?.host === host))
+  if (reached.length > 0 || isOfOther) return found
+  return { ...found, harm: undefined, consequence: 'Unless address translation connects the two, the other members cannot reach this one.' }
+}
+
+const listOf = (member: Member): string =>
+  peersOf(member)
+    .map(({ name, url }) => `${name.trim()}=${url?.text}`)
+    .sort()
+    .join()
+const tokenOf = (member: Member): string | undefined =>
+  lacks(member, 'initial-cluster-token') ? 'etcd-cluster' : valueIn(member, 'initial-cluster-token')
+
+/** Compares founders that list each other. The value that fewer of them have counts as the wrong one. */
+function* hostMistakes(members: readonly Member[]): Iterable<[Member, Mistake]> {
+  const founders = members
+    .filter((member) => isFounder(member) && valueIn(member, 'name') && peersOf(member).length > 1)
+    .map((member) => ({
+      member,
+      name: valueIn(member, 'name'),
+      own: valueIn(member, advertise) ?? '',
+      urls: new Set(peersOf(member).flatMap(({ url }) => (url && !isLoopback(url.host) ? url.text : []))),
+      'initial-cluster': listOf(member),
+      'initial-cluster-token': tokenOf(member),
+    }))
+  for (const one of founders) {
+    const { member } = one
+    const related = founders.filter((other) => other !== one && (other.urls.has(one.own) || one.urls.has(other.own)))
+    const twin = related.find((other) => other.own === one.own && other.name === one.name && other.member.file.host !== member.file.host)
+    // Folders can also hold variants for one machine, so a twin counts only where each member has a folder.
+    const hosts = new Set([one, ...related].map((other) => other.member.file.host))
+    if (twin && !hosts.has(undefined) && hosts.size === one.urls.size && founders.indexOf(twin) < founders.indexOf(one))
+      yield [
+        member,
+        about(
+          member,
+          'name',
+          `${twin.member.file.host} has the same name and peer URL.`,
+          'Only one of the two machines can be this member.',
+          "# Use this machine's name and address from initial-cluster.",
+        ),
+      ]
+    const peers = related.filter((other) => other.own !== one.own && other.name !== one.name)
+    for (const key of ['initial-cluster', 'initial-cluster-token'] as const) {
+      const share = (value: string | undefined): number => [one, ...peers].filter((other) => other[key] === value).length
+      const other = one[key] && peers.find((peer) => peer[key] && peer[key] !== one[key])
+      if (!other || share(other[key]) < share(one[key])) continue
+      yield [
+        member,
+        about(
+          member,
+          key,
+          `${key} differs from that in ${nameOf(other.member.file)}, so the two compute different cluster IDs.`,
+          staysOut,
+          other[key] ?? '',
+        ),
+      ]
+    }
+  }
+}
+
+export const peerMismatch: Rule = {
+  id: 'etcd/peer-mismatch',
+  title: 'Names and addresses of members contradict each other',
+  explanation: `A new member must find its name in initial-cluster, with the URL that it advertises, and listen there. All founders need the
+same initial-cluster and token, because the ID of the cluster is a hash of them. Such mistakes come from copying the file of
+another member.
+
+A member with data ignores these settings. So for a member that doctor sees running, the finding is a warning: the mistake
+shows when the machine is rebuilt.`,
+  *check(site) {
+    const members = membersOf(site)
+    const own = members.flatMap((member): [Member, Mistake][] => {
+      const mistake = entryMistake(member) ?? listenMistake(member)
+      return mistake ? [[member, mistake]] : []
+    })
+    for (const [member, mistake] of [...own, ...hostMistakes(members)])
+      yield isRunning(site, member) && mistake.harm
+        ? {
+            ...mistake,
+            harm: undefined,
+            consequence: 'The member runs with its data. After a rebuild from this file, it does not join the others.',
+          }
+        : mistake
+  },
+}

@@ -1,0 +1,36 @@
+import type { Mistake } from '../finding.js'
+import { placeOf, type SourceFile } from '../program.js'
+
+/** A value, and where it is written. */
+export interface Setting {
+  value: string
+  file: SourceFile
+  line: number
+}
+
+export const placeOfSetting = ({ file, line }: Pick<Setting, 'file' | 'line'>): Pick<Mistake, 'host' | 'at'> => placeOf(file, line)
+
+/** Jinja, Go, ERB and Terraform, whose conditions and loops can change the whole structure. */
+export const isTemplate = ({ text }: SourceFile): boolean => /^(?![ \t]*#).*(\{\{|\{%|<%|%\{)/m.test(text)
+
+export const templateReason = 'it is a template; examine the file that is made from it'
+
+/** A variable, a specifier of systemd, or a mark that a person or a script has to replace. */
+export const isPlaceholder = (value: string): boolean =>
+  /[$<>{}%`*]|__|##|@\w+@|\.\.\.|\[[A-Za-z_ -]+\]|(\b|_)[xX]{1,3}\.[xX]|\.[xX]{1,3}\b|\b[A-Z][A-Z\d]*[_-][A-Z\d]|^[A-Z]{4,}\d*$/.test(value)
+
+/** The setting, unless its value is still to be filled in. */
+export const known = (setting: Setting | undefined): Setting | undefined => (setting && !isPlaceholder(setting.value) ? setting : undefined)
+
+/** As Go's strconv.ParseBool. */
+export const booleanOf = (value: string | undefined): boolean | undefined => {
+  if (/^(1|t|T|true|TRUE|True)$/.test(value ?? '')) return true
+  return /^(0|f|F|false|FALSE|False)$/.test(value ?? '') ? false : undefined
+}
+
+/** The lines without a byte order mark and carriage returns. */
+export const linesOf = ({ text }: SourceFile): string[] => text.replace(/^\uFEFF/, '').split(/\r?\n/)
+
+/** Scripts and pages that only contain a configuration. */
+export const isProse = ({ path, text }: SourceFile): boolean =>
+  /\.(md|rst|adoc|html|sh|bash|py|go|tf)$/.test(path) || text.startsWith('#!/')

@@ -1,0 +1,41 @@
+import { known } from '../formats/setting.js'
+import { isLoopback, isWildcard } from '../formats/url.js'
+import { keepalivedReader } from '../keepalived/reader.js'
+import type { Site, SourceFile } from '../program.js'
+import { documentsOf, kubernetesReader, startsOf } from './reader.js'
+
+/** The virtual IPs of keepalived and kube-vip. */
+export const virtualIpsOf = (site: Site): Set<string | undefined> =>
+  new Set([
+    ...site
+      .read(keepalivedReader)
+      .flatMap(({ config }) => config.flatMap(({ instances }) => instances.flatMap(({ addresses }) => addresses))),
+    ...site
+      .read(kubernetesReader)
+      .flatMap(({ config }) =>
+        config.kubeVips.flatMap(({ environment }) => ['address', 'vip_address'].flatMap((name) => environment.get(name)?.value ?? [])),
+      ),
+  ])
+
+/** The addresses of single control planes, each with the file that names it. */
+export const controlPlaneAddresses = (site: Site): Map<string, SourceFile> => {
+  const virtual = virtualIpsOf(site)
+  const settings = [
+    ...documentsOf(site, 'InitConfiguration').map(({ document }) => document.get('localAPIEndpoint', 'advertiseAddress').setting),
+    ...documentsOf(site, 'JoinConfiguration').map(
+      ({ document }) => document.get('controlPlane', 'localAPIEndpoint', 'advertiseAddress').setting,
+    ),
+    ...startsOf(site, 'kube-apiserver').map(({ flags }) => flags.get('advertise-address')),
+  ].flatMap((setting) => known(setting) ?? [])
+  const own = settings.filter(({ value }) => value && !isLoopback(value) && !isWildcard(value) && !virtual.has(value))
+  // An address that several hosts advertise is a shared one.
+  const hostOf = new Map(own.map(({ value, file }) => [value, file.host]))
+  const shared = new Set(
+    own.filter(({ value, file }) => file.host && hostOf.get(value) && hostOf.get(value) !== file.host).map(({ value }) => value),
+  )
+  return new Map(own.filter(({ value }) => !shared.has(value)).map(({ value, file }) => [value, file]))
+}
+
+export const isLive = ({ survey }: Site, { host }: SourceFile): boolean => survey.hosts.some(({ name, live }) => live && name === host)
+
+export const controlPlaneLost = [{ fault: 'control-plane-power', span: 'until repaired' }] as const

@@ -1,0 +1,190 @@
+import { type Invocation, written } from '../formats/command-line.js'
+import { booleanOf, known, placeOfSetting } from '../formats/setting.js'
+import { strayMistakes } from '../formats/strays.js'
+import { isLoopback } from '../formats/url.js'
+import type { Rule } from '../program.js'
+import { etcdServers } from './etcd-servers.js'
+import { documentsOf, kubernetesReader, startsOf } from './reader.js'
+
+const flagOf = ({ flags }: Invocation, name: string): string | undefined => known(flags.get(name))?.value
+
+const broken: Rule = {
+  id: 'kubernetes/broken',
+  title: 'A component cannot start',
+  explanation: `The file is not valid YAML, or a word of the command belongs to no flag. Flags that were copied from a web page often begin
+with a typographic dash. A switch takes its value only after an equals sign.`,
+  *check(site) {
+    for (const { config } of site.read(kubernetesReader))
+      if (config.syntaxError)
+        yield {
+          ...placeOfSetting(config.syntaxError),
+          message: `This is not valid YAML: ${config.syntaxError.value}.`,
+          consequence: 'The program that reads this file rejects it.',
+          harm: 'cannot-start',
+          correction: ['# Indent with spaces, and quote values that contain ": ".'],
+        }
+    for (const start of startsOf(site)) yield* strayMistakes(start)
+  },
+}
+
+const insecurePort: Rule = {
+  id: 'kubernetes/insecure-port',
+  title: 'The API is open to the network without a login',
+  explanation: `The insecure port of old API servers has no TLS, no authentication and no authorization. Since Kubernetes 1.20 it cannot be
+opened, and since 1.24 the API server rejects the flag.`,
+  *check(site) {
+    for (const start of startsOf(site, 'kube-apiserver')) {
+      const address = known(start.flags.get('insecure-bind-address') ?? start.flags.get('address'))
+      const port = start.flags.get('insecure-port') ?? start.flags.get('port')
+      if (!address || isLoopback(address.value) || (port ? !(Number(port.value) > 0) : !start.isComplete && start.form !== 'environment'))
+        continue
+      yield {
+        ...placeOfSetting(address),
+        message: `The API server opens its insecure port on ${address.value}.`,
+        consequence:
+          'Anybody who reaches this port is an administrator of the cluster. A current API server does not start with this flag.',
+        harm: 'exposes-data',
+        correction: ['# Remove the flags for the insecure port, and give every client a kubeconfig for port 6443.'],
+      }
+    }
+  },
+}
+
+const openKubelet: Rule = {
+  id: 'kubernetes/open-kubelet',
+  title: 'The kubelet serves anybody',
+  explanation: `The API of the kubelet runs commands in containers. Without a configuration file, it accepts anonymous requests and allows all
+of them. With one, both are off unless the file switches them on.`,
+  *check(site) {
+    const consequence = 'Anybody who reaches port 10250 can run commands in every pod of this node, and read its Secrets.'
+    const common = { message: 'The kubelet allows anonymous requests.', consequence, harm: 'exposes-data' } as const
+    for (const start of startsOf(site, 'kubelet')) {
+      const usual = (name: string, value: string): string | undefined =>
+        start.flags.get(name)?.value ?? (start.isComplete && !start.flags.has('config') ? value : undefined)
+      if (!booleanOf(usual('anonymous-auth', 'true')) || usual('authorization-mode', 'AlwaysAllow') !== 'AlwaysAllow') continue
+      if (isLoopback(start.flags.get('address')?.value ?? '') || booleanOf(flagOf(start, 'enable-server')) === false) continue
+      const correction = [written(start, 'anonymous-auth', 'false'), written(start, 'authorization-mode', 'Webhook')]
+      yield { ...placeOfSetting(start.flags.get('anonymous-auth') ?? start.flags.get('address') ?? start), ...common, correction }
+    }
+    for (const { document } of documentsOf(site, 'KubeletConfiguration')) {
+      const mode = document.get('authorization', 'mode').setting
+      const isAnonymous = document.get('authentication', 'anonymous', 'enabled').text === 'true'
+      if (mode?.value === 'AlwaysAllow' && isAnonymous && !isLoopback(document.get('address').text ?? ''))
+        yield {
+          ...placeOfSetting(mode),
+          ...common,
+          correction: ['authentication: { anonymous: { enabled: false } }', 'authorization: { mode: Webhook }'],
+        }
+    }
+  },
+}
+
+const removedFlags: Record<string, string[]> = {
+  kubelet: ['api-servers', 'cadvisor-port', 'allow-privileged', 'docker-root', 'network-plugin'],
+  'kube-apiserver': ['insecure-port', 'insecure-bind-address'],
+}
+
+const removedFlag: Rule = {
+  id: 'kubernetes/removed-flag',
+  title: 'A flag no longer exists',
+  explanation: `Components exit if they get a flag that they do not know. This is a warning because the files do not show the version.`,
+  *check(site) {
+    for (const start of startsOf(site))
+      for (const name of removedFlags[start.program] ?? []) {
+        const setting = start.flags.get(name)
+        if (!setting) continue
+        yield {
+          ...placeOfSetting(setting),
+          message: `${start.program} no longer has --${name}.`,
+          consequence: 'With a current version of Kubernetes, it exits at its start.',
+          correction: [name === 'api-servers' ? written(start, 'kubeconfig', '/etc/kubernetes/kubelet.conf') : `# Remove --${name}.`],
+        }
+      }
+  },
+}
+
+const advertiseAddress: Rule = {
+  id: 'kubernetes/advertise-address',
+  title: 'The Service kubernetes gets wrong endpoints',
+  explanation: `Pods reach the API through the Service kubernetes. Each API server adds its own advertised address to it and renews a lease for
+that entry. The reconciler master-count keeps dead servers in the list instead, or lets servers overwrite each other.`,
+  *check(site) {
+    const firstHosts = new Map<string, string | undefined>()
+    for (const start of startsOf(site, 'kube-apiserver')) {
+      const [address, reconciler] = [known(start.flags.get('advertise-address')), start.flags.get('endpoint-reconciler-type')]
+      const first = address && firstHosts.get(address.value)
+      if (address && !first) firstHosts.set(address.value, start.file.host)
+      if (reconciler?.value === 'master-count')
+        yield {
+          ...placeOfSetting(reconciler),
+          message: 'The API servers use the reconciler master-count.',
+          consequence: 'If a control plane fails, its share of the requests from pods fails until it is back.',
+          correction: [written(start, 'endpoint-reconciler-type', 'lease')],
+        }
+      if (!address || reconciler?.value === 'none' || address.value === '0.0.0.0') continue
+      const isShared = first && start.file.host && first !== start.file.host
+      if (isLoopback(address.value) || isShared)
+        yield {
+          ...placeOfSetting(address),
+          message: isShared ? `The API server of ${first} advertises the same address.` : 'The API server advertises loopback.',
+          consequence: isShared
+            ? 'Pods have one way to the API, and a server that stops removes that entry for all.'
+            : 'Pods cannot reach this API server through the Service kubernetes.',
+          correction: [written(start, 'advertise-address', 'ADDRESS-OF-THIS-MACHINE')],
+        }
+    }
+  },
+}
+
+const secondsOf = (value: string | undefined): number => {
+  const [, minutes = 0, seconds = 0] = /^(?=.)(?:(\d+)m)?(?:([\d.]+)s)?$/.exec(value ?? '') ?? [0, Number.NaN]
+  return Number(minutes) * 60 + Number(seconds)
+}
+
+const leaderElection: Rule = {
+  id: 'kubernetes/leader-election',
+  title: 'The election of controller-manager or scheduler is off or invalid',
+  explanation: `All API servers serve at once, but only one controller-manager and one scheduler may act. Each holds a lease. The lease must
+last longer than the renew deadline, and that longer than 1.2 retry periods.`,
+  *check(site) {
+    for (const start of startsOf(site, 'kube-controller-manager', 'kube-scheduler')) {
+      const elects = start.flags.get('leader-elect')
+      if (elects && booleanOf(elects.value) === false) {
+        yield {
+          ...placeOfSetting(elects),
+          message: `${start.program} runs without an election.`,
+          consequence: 'With several control planes, all of them act at once, and create or place pods twice.',
+          correction: [written(start, 'leader-elect', 'true')],
+        }
+        continue
+      }
+      const usual = { 'leader-elect-lease-duration': '15s', 'leader-elect-renew-deadline': '10s', 'leader-elect-retry-period': '2s' }
+      const hasDefaults = (start.isComplete || start.form === 'kubeadm' || start.form === 'yaml') && !start.flags.has('config')
+      const [lease = 0, renew = 0, retry = 0] = Object.entries(usual).map(([name, value]) =>
+        secondsOf(start.flags.get(name)?.value ?? (hasDefaults ? value : undefined)),
+      )
+      const [setting] = Object.keys(usual).flatMap((name) => start.flags.get(name) ?? [])
+      if (setting && (lease <= renew || renew <= 1.2 * retry))
+        yield {
+          ...placeOfSetting(setting),
+          message:
+            lease <= renew
+              ? `The lease of ${lease} s is not longer than the renew deadline of ${renew} s.`
+              : `The renew deadline of ${renew} s is too short for a retry period of ${retry} s.`,
+          consequence: `${start.program} exits at its start.`,
+          harm: 'cannot-start',
+          correction: Object.entries(usual).map(([name, value]) => written(start, name, value)),
+        }
+    }
+  },
+}
+
+export const componentRules: readonly Rule[] = [
+  broken,
+  insecurePort,
+  openKubelet,
+  etcdServers,
+  advertiseAddress,
+  leaderElection,
+  removedFlag,
+]

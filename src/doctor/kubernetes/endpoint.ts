@@ -1,0 +1,168 @@
+import { formatAddress, parseAddress, parseCidr, within } from '../../base/ipv4.js'
+import { known, placeOfSetting } from '../formats/setting.js'
+import { isLoopback, isPlainOnNetwork, urlOf } from '../formats/url.js'
+import { placeOf, type Rule } from '../program.js'
+import { controlPlaneAddresses, controlPlaneLost, isLive } from './addresses.js'
+import { documentsOf } from './reader.js'
+
+const endpointLine = 'controlPlaneEndpoint: api.example.com:6443'
+const endpointAdvice = '# Use a name for a virtual IP or a balancer. A running cluster also needs new certificates and kubeconfigs.'
+
+const noEndpoint: Rule = {
+  id: 'kubeadm/no-endpoint',
+  title: 'The address of the cluster is that of one machine',
+  explanation: `kubeadm writes controlPlaneEndpoint into certificates and into the kubeconfig of every node. Without it, it uses the address of
+the first control plane and refuses to add another one. Set a name from the first day, even with one control plane.`,
+  *check(site) {
+    const machines = controlPlaneAddresses(site)
+    const names = documentsOf(site, 'InitConfiguration').map(({ document }) => document.get('nodeRegistration', 'name').text?.toLowerCase())
+    for (const { file, document } of documentsOf(site, 'ClusterConfiguration')) {
+      const endpoint = document.get('controlPlaneEndpoint')
+      const common = { outages: controlPlaneLost, correction: [endpointLine, endpointAdvice] }
+      // The file for a member of a separate etcd, or for a list of images, creates no control plane.
+      const isForCluster = document.entries.some(([key]) => /^(networking|apiServer|controllerManager|controlPlaneEndpoint)$/.test(key))
+      const url = urlOf(known(endpoint.setting)?.value ?? '/')
+      if (!endpoint.text && isForCluster)
+        yield {
+          ...placeOf(file, document.entries.some(([key]) => key === 'controlPlaneEndpoint') ? endpoint.line : document.get('kind').line),
+          message: 'The cluster has no controlPlaneEndpoint.',
+          consequence: 'No second control plane can join. If the only one fails, the API is down until it is back.',
+          ...common,
+        }
+      else if (url?.host && (machines.has(url.host) || names.includes(url.host)))
+        yield {
+          ...placeOf(file, endpoint.line),
+          message: `${url.host} is one control plane, not a shared address.`,
+          consequence: 'If that machine fails, every client of this address has no API until it is back, however many others run.',
+          ...common,
+        }
+    }
+  },
+}
+
+const joinsOneServer: Rule = {
+  id: 'kubeadm/joins-one-server',
+  title: 'Nodes join through one control plane',
+  explanation: `apiServerEndpoint should be the controlPlaneEndpoint of the cluster, so that a node can join while any control plane runs.`,
+  *check(site) {
+    const machines = controlPlaneAddresses(site)
+    for (const { document } of documentsOf(site, 'JoinConfiguration')) {
+      const setting = document.get('discovery', 'bootstrapToken', 'apiServerEndpoint').setting
+      if (!setting || !machines.has(urlOf(setting.value)?.host ?? '')) continue
+      yield {
+        ...placeOfSetting(setting),
+        message: `${setting.value} is one control plane.`,
+        consequence: 'While that machine is down, no node can join, also not its replacement.',
+        correction: [
+          `apiServerEndpoint: ${documentsOf(site, 'ClusterConfiguration')[0]?.document.get('controlPlaneEndpoint').text || 'ENDPOINT:6443'}`,
+        ],
+      }
+    }
+  },
+}
+
+const joinSecret: Rule = {
+  id: 'kubeadm/join-secret',
+  title: 'A file holds the key that decrypts the authorities',
+  explanation: `kubeadm init --upload-certs stores the keys of all certificate authorities in the cluster for two hours, encrypted with
+certificateKey. Whoever has that key and a bootstrap token can read them. Do not keep or publish such a file.`,
+  *check(site) {
+    const keys = [
+      ...documentsOf(site, 'InitConfiguration').map(({ document }) => document.get('certificateKey')),
+      ...documentsOf(site, 'JoinConfiguration').map(({ document }) => document.get('controlPlane', 'certificateKey')),
+    ]
+    for (const { setting } of keys)
+      if (setting && /^[\da-f]{64}$/.test(setting.value))
+        yield {
+          ...placeOfSetting(setting),
+          message: 'The file contains the certificate key.',
+          consequence: 'For two hours after each upload with this key, a reader with a bootstrap token can take over the cluster.',
+          correction: ['# Remove this line, and create a new key for each join:', 'kubeadm init phase upload-certs --upload-certs'],
+        }
+  },
+}
+
+const foreignDns: Rule = {
+  id: 'kubeadm/foreign-dns',
+  title: 'Pods get a DNS server outside of the cluster',
+  explanation: `clusterDNS of the kubelet must be the address of the cluster's DNS Service, which is in serviceSubnet, or the link-local address
+of a cache on the node.`,
+  *check(site) {
+    const subnets = new Set(
+      documentsOf(site, 'ClusterConfiguration').map(({ document }) => document.get('networking', 'serviceSubnet').text),
+    )
+    const [subnet = ''] = subnets
+    const range = subnets.size === 1 ? parseCidr(subnet) : undefined
+    for (const { document } of range ? documentsOf(site, 'KubeletConfiguration') : []) {
+      const setting = document.get('clusterDNS').items[0]?.setting
+      const address = parseAddress(setting?.value ?? '')
+      if (!setting || !range || address === undefined || within(address, range) || setting.value.startsWith('169.254.')) continue
+      yield {
+        ...placeOfSetting(setting),
+        message: `${setting.value} is not in the range of Services, ${subnet}.`,
+        consequence: 'Unless that server forwards to the DNS of this cluster, pods cannot resolve the names of Services.',
+        correction: [`clusterDNS: [${formatAddress(range.first + 10)}]`],
+      }
+    }
+  },
+}
+
+const oneServer: Rule = {
+  id: 'kubeconfig/one-server',
+  title: 'A kubeconfig names one control plane',
+  explanation: `A client uses only the server in its kubeconfig. doctor knows the addresses of single control planes from their manifests, units
+and kubeadm files, so give it those too. A component may use the API server on its own machine, as kubeadm arranges it.`,
+  *check(site) {
+    const machines = controlPlaneAddresses(site)
+    const endpoints = documentsOf(site, 'ClusterConfiguration').flatMap(({ document }) => document.get('controlPlaneEndpoint').text || [])
+    const endpoint = endpoints.find((one) => !machines.has(urlOf(one)?.host ?? '')) ?? 'ENDPOINT:6443'
+    for (const { file, document } of documentsOf(site, 'Config'))
+      for (const cluster of isLive(site, file) ? [] : document.get('clusters').items) {
+        const setting = cluster.get('cluster', 'server').setting
+        const host = urlOf(setting?.value ?? '')?.host ?? ''
+        const owner = machines.get(host)
+        if (!setting || !owner) continue
+        const mayBeLocal = owner.host === file.host || owner.host === undefined || file.host === undefined
+        if (mayBeLocal && /kubelet|scheduler|controller|proxy|bootstrap|super-admin/.test(file.path.split('/').slice(-2).join())) continue
+        yield {
+          ...placeOfSetting(setting),
+          message: `${host} is ${owner.host ?? 'one control plane'}, not a shared address.`,
+          consequence: `If ${owner.host ?? 'that machine'} fails, this client has no API until it is back.`,
+          outages: mayBeLocal ? undefined : controlPlaneLost,
+          correction: [`server: https://${endpoint}`],
+        }
+      }
+  },
+}
+
+const unverified: Rule = {
+  id: 'kubeconfig/unverified',
+  title: 'A client does not verify the API server',
+  explanation: `insecure-skip-tls-verify is often a workaround for a certificate that lacks the virtual IP. Add the address to the certificate
+instead. A server with http:// has no protection at all.`,
+  *check(site) {
+    for (const { document } of documentsOf(site, 'Config'))
+      for (const cluster of document.get('clusters').items) {
+        const [server, skips] = ['server', 'insecure-skip-tls-verify'].map((key) => cluster.get('cluster', key).setting)
+        const url = urlOf(known(server)?.value ?? '/')
+        if (!server || !url?.host || isLoopback(url.host)) continue
+        if (isPlainOnNetwork(url))
+          yield {
+            ...placeOfSetting(server),
+            message: 'The client reaches the API over the network without TLS.',
+            consequence: 'Anybody on this network can read and change its requests, Secrets included.',
+            harm: 'exposes-data',
+            correction: [`server: https://${url.host}:6443`],
+          }
+        else if (skips?.value === 'true')
+          yield {
+            ...placeOfSetting(skips),
+            message: 'The client accepts any certificate.',
+            consequence: 'A machine that takes over the address gets its requests and its token.',
+            correction: ['# Replace this line with:', 'certificate-authority: /etc/kubernetes/pki/ca.crt'],
+          }
+      }
+  },
+}
+
+export const endpointRules: readonly Rule[] = [noEndpoint, joinsOneServer, joinSecret, foreignDns, oneServer, unverified]

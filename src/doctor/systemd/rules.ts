@@ -1,0 +1,70 @@
+import { nearestWord } from '../../base/nearest-word.js'
+import { linesOf, placeOfSetting } from '../formats/setting.js'
+import { type Program, placeOf, type Rule } from '../program.js'
+import { clusterPrograms, listOf, systemdReader } from './reader.js'
+
+const lostFlags: Rule = {
+  id: 'systemd/lost-flags',
+  title: 'Flags are not a part of the command',
+  explanation: `A command continues on the next line only if the backslash is the last character. After a missing backslash, a space behind
+it or an empty line, systemd ignores the remaining flags and only logs a warning.`,
+  *check(site) {
+    for (const { config } of site.read(systemdReader)) {
+      const [lost] = config.lost
+      if (!lost || !config.start || !clusterPrograms.includes(config.start.program)) continue
+      const lines = linesOf(lost.file)
+      const before = lines.slice(0, lost.line - 1).findLastIndex((line) => !/^\s*([#;]|$)/.test(line))
+      const text = lines[before] ?? ''
+      const isGap = text.endsWith('\\')
+      yield {
+        ...placeOf(lost.file, before + 1),
+        message: `${isGap ? 'An empty line follows this one' : 'This line does not end with a backslash'}, so systemd ignores the flags from line ${lost.line} on.`,
+        consequence: `${config.start.program} cannot start with the settings of this file.`,
+        harm: 'cannot-start',
+        correction: [isGap ? '# Remove the empty line.' : `${text.trim().replace(/\\$/, '').trimEnd()} \\`],
+      }
+    }
+  },
+}
+
+const noRestart: Rule = {
+  id: 'systemd/no-restart',
+  title: 'A program of the cluster is not restarted',
+  explanation: `Without Restart=, systemd leaves a program stopped after a crash. kube-controller-manager and kube-scheduler also exit on
+purpose when they lose their lease. Other machines hide the loss, until the last one fails too.`,
+  *check(site) {
+    for (const { config } of site.read(systemdReader)) {
+      const { start, isDropIn } = config
+      const restart = listOf(config, 'Restart').at(-1)
+      if (!start || isDropIn || !clusterPrograms.includes(start.program) || (restart && !/^(no|on-success)$/.test(restart.value))) continue
+      yield {
+        ...placeOfSetting(restart ?? start),
+        message: `systemd does not restart ${start.program} after a failure.`,
+        consequence: `If ${start.program} crashes, it stays down on this machine until somebody logs in.`,
+        correction: ['[Service]', 'Restart=on-failure', 'RestartSec=1'],
+      }
+    }
+  },
+}
+
+const misspelt: Rule = {
+  id: 'systemd/misspelt-program',
+  title: 'The name of a program is misspelt',
+  explanation: `The unit starts a program whose name differs in one or two letters from that of a control plane component. This is only a
+warning, because the file on the machine can have the same name.`,
+  *check(site) {
+    for (const { config } of site.read(systemdReader)) {
+      const program = config.start?.program ?? ''
+      const meant = /^kube[a-z-]{8,24}$/.test(program) ? nearestWord(program, clusterPrograms) : undefined
+      if (!config.start || !meant || meant === program || Math.abs(meant.length - program.length) > 1) continue
+      yield {
+        ...placeOfSetting(config.start),
+        message: `The unit starts ${program}, which is no program of Kubernetes.`,
+        consequence: 'Unless a file has this name, the unit fails at every start.',
+        correction: [`# Replace ${program} with ${meant}.`],
+      }
+    }
+  },
+}
+
+export const systemd: Program = { ...systemdReader, rules: [lostFlags, noRestart, misspelt] }

@@ -1,0 +1,197 @@
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { afterAll, describe, expect, it } from 'vitest'
+import { hostsOfPaths } from '../../src/doctor/hosts-of-paths.js'
+import { limits } from '../../src/doctor/limits.js'
+import { rules } from '../../src/doctor/programs.js'
+import { redactionFor } from '../../src/doctor/secrets.js'
+import { cli } from '../cli/terminal.js'
+import { sample } from './samples.js'
+
+const root = mkdtempSync(join(tmpdir(), 'quorate-doctor-'))
+afterAll(() => rmSync(root, { recursive: true }))
+
+const folderWith = (files: Record<string, string | Buffer>): string => {
+  const folder = mkdtempSync(join(root, 'files-'))
+  for (const [path, content] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true })
+    writeFileSync(join(folder, path), content)
+  }
+  return folder
+}
+const doctor = (cwd: string, ...words: string[]) => cli(['doctor', ...words], { host: { cwd } })
+const asJson = async (cwd: string, ...words: string[]) => JSON.parse((await doctor(cwd, ...words, '-o', 'json')).out)
+
+const sound = sample('etcd/etcd.service').text
+const two = sample('etcd/etcd.service', ',e3=https://10.0.0.3:2380', '').text
+
+describe('quorate doctor', () => {
+  it('shows place, line, consequence and correction, errors first', async () => {
+    const { status, out } = await doctor(folderWith({ 'etcd.service': two.replace('Restart=on-failure', ''), 'notes.txt': 'hello' }), '.')
+    expect(status).toBe(4)
+    expect(out).toMatchInlineSnapshot(`
+      "error etcd/quorum
+        where    etcd.service:14
+                 14 | --initial-cluster=e1=https://10.0.0.1:2380,e2=https://10.0.0.2:2380\\
+        mistake  etcd has 2 members.
+        effect   If either machine fails, the API is down until that member is back.
+        fix      # Use three machines. Add each to a running cluster with etcdctl
+                 # member add.
+                 --initial-cluster=e1=https://10.0.0.1:2380,e2=https://10.0.0.2:2380,NAME3=https://ADDRESS3:2380
+
+      warning systemd/no-restart
+        where    etcd.service:6
+                 6 | ExecStart=/usr/local/bin/etcd \\
+        mistake  systemd does not restart etcd after a failure.
+        effect   If etcd crashes, it stays down on this machine until somebody logs
+                 in.
+        fix      [Service]
+                 Restart=on-failure
+                 RestartSec=1
+
+      Not examined
+        notes.txt: doctor has no rules for this kind of file
+
+      1 error, 1 warning in 1 file (etcd, systemd).
+      more: quorate explain etcd/quorum
+      "
+    `)
+  })
+
+  it('exits with 0 for warnings', async () => {
+    expect((await doctor(folderWith({ a: sound.replace('Restart=on-failure', '') }), 'a')).status).toBe(0)
+  })
+
+  it('prints JSON with host, position and outages', async () => {
+    const { findings } = await asJson(folderWith({ 'e1/etc/systemd/system/etcd.service': two }), '.')
+    expect(findings).toMatchObject([
+      { rule: 'etcd/quorum', severity: 'error', host: 'e1', at: { file: 'e1/etc/systemd/system/etcd.service', line: 14 } },
+    ])
+    expect(findings[0].outages).toContainEqual({ fault: 'control-plane-power', span: 'until repaired' })
+  })
+
+  it.each([
+    [['missing'], 'Q8001'],
+    [[''], 'Q8001'],
+    [['notes'], 'Q8003'],
+    [['notes', '--ignore', 'etcd/qourum'], 'did you mean etcd/quorum'],
+  ])('refuses %j', async (words, text) => {
+    const { status, err } = await doctor(folderWith({ notes: 'hello' }), ...words)
+    expect([status, err]).toEqual([2, expect.stringContaining(text)])
+  })
+
+  it('silences by flag and by comment, and still counts the finding', async () => {
+    const folder = folderWith({
+      'a/etcd.service': two,
+      'b/etcd.service': `# quorate-doctor: ignore etcd/quorum, etcd/typo for a test\n${two.replaceAll('10.0.0.', '10.0.1.')}`,
+    })
+    for (const pattern of ['etcd/quorum', 'etcd/*', 'etcd/quorum@a', 'etcd/quorum@a/etcd.service'])
+      expect(await doctor(folder, '.', '--ignore', pattern)).toMatchObject({ status: 0, out: expect.stringContaining('2 silenced') })
+    const { findings, unexamined } = await asJson(folder, '.', '--ignore', 'etcd/quorum@b')
+    expect(findings.map(({ host }) => host)).toEqual(['a'])
+    expect(unexamined).toEqual([{ what: 'b/etcd.service', reason: 'a comment ignores etcd/typo, which is no rule' }])
+  })
+
+  it('escapes the control characters of files and of their names', async () => {
+    const { out } = await doctor(folderWith({ 'a\x1b[2J': sound.replace('=new', '=\x1b]0;x\x07\u202e'), 'b\n': '' }), '.')
+    expect(out).toContain('a\\x1b[2J:16')
+    expect(out.replaceAll('\n', '')).not.toMatch(/[\p{Cc}\p{Cf}]/u)
+  })
+
+  it('prints no password, in no format', async () => {
+    const folder = folderWith({
+      a: two.replace('e2=https://', 'e2=https://root:letmein@').replace('=new', '=old --discovery-password hunter2'),
+    })
+    for (const format of ['text', 'json', 'yaml']) {
+      const { out } = await doctor(folder, 'a', '-o', format)
+      expect(out).toContain('REDACTED')
+      expect(out).not.toMatch(/letmein|hunter2/)
+    }
+  })
+
+  it('names what it leaves out, and examines the rest', async () => {
+    const folder = folderWith({
+      'etcd.service': sound,
+      'etcd.service.bak': two,
+      binary: Buffer.from([1, 0, 2]),
+      windows: Buffer.from(`\uFEFF${two}`, 'utf16le'),
+      large: 'a\n'.repeat(limits.fileBytes),
+      wide: 'a'.repeat(limits.lineCharacters + 1),
+      nested: `kind: KubeletConfiguration\na: ${'[\n'.repeat(100_000)}`,
+      template: 'listen-client-urls: {{ urls }}',
+      [`${'d/'.repeat(limits.folderDepth + 1)}etcd.service`]: two,
+    })
+    symlinkSync('loop', join(folder, 'loop'))
+    symlinkSync('.', join(folder, 'again'))
+    symlinkSync(join(folderWith({ two }), 'two'), join(folder, 'outside'))
+    const { findings, examined, unexamined } = await asJson(folder, '.')
+    expect([findings, examined.length]).toEqual([[], 1])
+    expect(unexamined.map(({ what, reason }) => `${what.replace(/(d\/)+/, '')}: ${reason}`).sort()).toMatchInlineSnapshot(`
+      [
+        "again: it is a link to what is read under its own name",
+        "binary: it is not a text file",
+        "d: it is more than 32 folders deep",
+        "etcd.service.bak: it is a sample or a backup of the file beside it",
+        "large: it is larger than 1 MiB",
+        "loop: it cannot be read: too many symbolic links encountered",
+        "nested: it is nested more than 32 levels deep",
+        "outside: it is a link that leads out of the given paths",
+        "template: it is a template; examine the file that is made from it",
+        "wide: it has a line of more than 65536 characters",
+        "windows: it is in UTF-16; save it as UTF-8",
+      ]
+    `)
+  })
+
+  it('refuses too much before it reads', async () => {
+    const names = Array.from({ length: limits.totalBytes / limits.fileBytes + 1 }, (_, i) => `f${i}`)
+    const folder = folderWith(Object.fromEntries(names.map((name) => [name, ''])))
+    for (const name of names) truncateSync(join(folder, name), limits.fileBytes)
+    expect(await doctor(folder, '.')).toMatchObject({ status: 2, out: '', err: expect.stringContaining('Q8002') })
+  })
+})
+
+it.each([
+  [['/c'], { '/c/lb-1/etc/nginx/x/a': 'lb-1', '/c/all/lb-2/a': 'lb-2', '/c/a': '', '/c/haproxy/a': '' }],
+  [['/c/lb-1', '/c/lb-2'], { '/c/lb-1/a': 'lb-1', '/c/lb-2/keepalived/a': 'lb-2' }],
+  [['/c'], { '/c/test/lb/a': 'test/lb', '/c/prod/lb/a': 'prod/lb' }],
+  [['/etc'], { '/etc/apt/a': '', '/etc/nginx/a': '' }],
+])('the files below %j belong to hosts', (roots, hosts) => expect(hostsOfPaths(Object.keys(hosts), roots)).toEqual(Object.values(hosts)))
+
+describe('a secret', () => {
+  it.each([
+    'authentication { auth_type PASS auth_pass s3cr3t }',
+    'stats auth admin:s3cr3t',
+    'user admin insecure-password s3cr3t',
+    'http-check send hdr Authorization "Bearer s3cr3t-s3cr3t"',
+    'option httpchk GET /readyz HTTP/1.1\\r\\nAuthorization:\\ Basic\\ s3cr3ts3cr3t==',
+    'script "/usr/bin/curl -u admin:s3cr3t https://localhost/"',
+    'script "mysqladmin -uroot -ps3cr3t ping"',
+    '    client-key-data: s3cr3t',
+    '{"token":"s3cr3t"}',
+    'Environment="ETCD_ROOT_PASSWORD=s3cr3t"',
+    'kubeadm join a:6443 --token s3cr3t.0123456789abcdef --certificate-key s3cr3t',
+  ])('is hidden in %s, and in a sentence about it', (line) => {
+    const hide = redactionFor([line])
+    expect(hide.line(line)).not.toContain('s3cr3t')
+    expect(hide.sentence(`The line "${line}" is wrong.`)).not.toContain('s3cr3t')
+  })
+
+  it('that is an ordinary word is not revealed by a gap in other text', () => {
+    const hide = redactionFor(['auth_pass keepalived'])
+    expect(hide.sentence('keepalived ignores auth_pass here.')).toBe('keepalived ignores auth_pass here.')
+    expect(hide.line('proxy_pass api; --initial-cluster-token=shop')).toBe('proxy_pass api; --initial-cluster-token=shop')
+  })
+})
+
+describe('quorate explain', () => {
+  it('has a page for each rule', async () => {
+    expect(new Set(rules.map(({ id }) => id)).size).toBe(rules.length)
+    const list = (await cli(['explain', 'rules'])).out
+    for (const { id, title } of rules) {
+      expect(list).toContain(id)
+      expect((await cli(['explain', id])).out).toContain(`${id}  ${title}\n`)
+    }
+  })
+})

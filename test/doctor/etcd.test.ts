@@ -1,0 +1,113 @@
+import { describe, expect, it } from 'vitest'
+import { diagnose, found, sample } from './samples.js'
+
+const unit = (...edits) => sample('etcd/etcd.service', ...edits)
+const variables = (...edits) => sample('etcd/etcd.conf', ...edits)
+const yaml = (...edits) => sample('etcd/etcd.yaml', ...edits)
+const pod = (...edits) => sample('etcd/pod.yaml', ...edits)
+const third = ',e3=https://10.0.0.3:2380'
+const state = '--initial-cluster-state=new'
+
+describe('a sound member', () => {
+  it.each([unit(), variables(), yaml(), pod()])('in $path has no finding, also with CRLF and another name', ({ path, text }) => {
+    for (const file of [
+      { path, text },
+      { path: 'copy.txt', text: `\uFEFF${text.replaceAll('\n', '\r\n')}` },
+    ]) {
+      const { findings, examined, unexamined } = diagnose([file])
+      expect([findings, unexamined]).toEqual([[], []])
+      expect(examined[0].programs).toContain('etcd')
+    }
+  })
+
+  it.each([
+    ['variables of a script', unit(/10\.0\.0\.1\b/g, '$ADDRESS', '--name e1', '--name $NAME')],
+    ['marks to replace', unit(/10\.0\.0\.1\b/g, '<node ip>')],
+    ['a Jinja template', unit(third, '{% for m in members %},{{ m }}{% endfor %}')],
+    ['further members in a variable', unit(`,e2=https://10.0.0.2:2380${third}`, ',$OTHERS')],
+    ['discovery', unit(/--initial-cluster=.*/, '--discovery-srv=example.com \\')],
+    ['a gateway', unit('/etcd \\', '/etcd gateway start \\', third, '')],
+    ['a name for the advertised address', unit('peer-urls=https://10.0.0.1:2380 \\\n#', 'peer-urls=https://e1.example.com:2380 \\\n#')],
+    ['certificates in a file that is not given', unit(/ {2}--cert-file.*\n/, '', 'Type=notify', 'EnvironmentFile=-/etc/default/etcd')],
+    ['a file for a shell', variables(/^ETCD_INITIAL_CLUSTER_STATE.*/m, 'export ETCD_INITIAL_CLUSTER_STATE=new # first start')],
+  ])('with %s has no finding', (_, file) => expect(found([file])).toEqual([]))
+})
+
+describe('a mistake', () => {
+  it.each([
+    ['two members', unit(third, ''), 'error etcd/quorum 14'],
+    ['no list', unit(/ {2}--initial-cluster=.*\n/, ''), 'error etcd/quorum 9'],
+    ['four members', yaml(third, `${third},e4=https://10.0.0.4:2380`), 'warning etcd/quorum 7'],
+    ['three on one machine', yaml('10.0.0.2:2380', '10.0.0.1:2381', '10.0.0.3:2380', '10.0.0.1:2382'), 'error etcd/quorum 7'],
+    ["kubeadm's first member", pod(/cp-1=.*,cp-3/, 'cp-3'), 'warning etcd/quorum 16'],
+    ['an unknown name', yaml('name: e1', 'name: etcd1'), 'error etcd/peer-mismatch 1'],
+    ["another member's address", unit('--name e1', '--name e2'), 'error etcd/peer-mismatch 12'],
+    ['a space in the list', yaml(',e3', ', e3'), 'error etcd/peer-mismatch 7'],
+    ['one URL twice', yaml('10.0.0.3', '10.0.0.2'), 'error etcd/peer-mismatch 7'],
+    ['peers on loopback', yaml('0.0.0.0:2380', '127.0.0.1:2380'), 'error etcd/peer-mismatch 5'],
+    ['a translated address', yaml('0.0.0.0:2380', '192.168.0.1:2380'), 'warning etcd/peer-mismatch 5'],
+    ['the state exist', variables('"new"', '"exist"'), 'error etcd/broken 9'],
+    ['typographic quotes', variables('"new"', '”new”'), 'error etcd/broken 9'],
+    ['a leading zero', unit('urls=https://10.0.0.1:2379,', 'urls=https://10.0.0.01:2379,'), 'error etcd/broken 9'],
+    ['a backslash too many', unit('--peer-client-cert-auth\n', '--peer-client-cert-auth \\\nLimitNOFILE=9\n'), 'error etcd/broken 21'],
+    ['a tab', yaml('  key-file', '\tkey-file'), 'error etcd/broken 11'],
+    ['a comment after a value', variables('"new"', '"new" # first start'), 'error etcd/comment-in-value 9'],
+    ['a space after a backslash', unit(`${state} \\`, `${state} \\ `), 'error systemd/lost-flags 16'],
+    ['an empty line', unit(`${state} \\`, `${state} \\\n`), 'error systemd/lost-flags 16'],
+    ['no restart', unit('Restart=on-failure', ''), 'warning systemd/no-restart 6'],
+    ['plain HTTP', yaml('https://0.0.0.0:2379', 'http://0.0.0.0:2379'), 'error etcd/plain-http 3'],
+    ['no client certificates', pod('auth=true', 'auth=false'), 'warning etcd/any-client 12'],
+    ['no loopback', variables(',https://127.0.0.1:2379', ''), 'warning etcd/no-loopback 3'],
+    ['a long election', yaml('1000', '10000'), 'error etcd/slow-election 8'],
+    ['a forced new cluster', variables('#ETCD_FORCE', 'ETCD_FORCE'), 'error etcd/unsafe-data 10'],
+  ])('is found: %s', (_, file, finding) => expect(found([file])).toEqual([finding]))
+
+  it('is corrected in the notation of its file', () => {
+    const correction = (file) => diagnose([file]).findings[0].correction
+    expect(correction(variables('"new"', '"exist"'))).toEqual(['ETCD_INITIAL_CLUSTER_STATE="new"'])
+    expect(correction(unit(state, '--initial-cluster-state=exist'))).toEqual([state])
+    expect(correction(yaml('name: e1', 'name: x'))).toEqual(['name: e1'])
+    expect(correction(pod('name=cp-3', 'name=x'))).toEqual(['- --name=cp-3'])
+  })
+})
+
+describe('several files', () => {
+  const start = (command: string) => ({
+    path: 'etc/systemd/system/etcd.service',
+    text: `[Service]\nEnvironmentFile=/etc/etcd/etcd.conf\nExecStart=/usr/bin/etcd --auto-tls --peer-auto-tls --client-cert-auth ${command}\nRestart=always\n`,
+  })
+  const conf = (...edits) => ({ ...variables(...edits), path: 'etc/etcd/etcd.conf' })
+
+  it('of one unit give one finding, in the file that has the value', () => {
+    const { findings } = diagnose([start(''), conf('"new"', '"exist"')])
+    expect(findings.map(({ at }) => at)).toEqual([{ file: 'etc/etcd/etcd.conf', line: 9 }])
+    expect(found([start('--name=e1'), conf()])).toEqual(['warning etcd/set-twice 3'])
+  })
+
+  it('include the drop-in that replaces the command', () => {
+    const dropIn = { path: 'etcd.service.d/own.conf', text: unit('ExecStart=', 'ExecStart=\nExecStart=').text }
+    expect(found([unit(third, ''), dropIn])).toEqual([])
+  })
+
+  const member = (n: number, ...edits) => {
+    const { path, text } = unit(...edits)
+    return [{ path, text: text.replace('--name e1', `--name e${n}`).replaceAll('urls=https://10.0.0.1', `urls=https://10.0.0.${n}`) }]
+  }
+
+  it('of three hosts are compared', () => {
+    expect(found({ a: member(1), b: member(2), c: member(3) })).toEqual([])
+    expect(found({ a: member(1), b: member(2), c: member(3, 'shop', 'other') })).toEqual(['error etcd/peer-mismatch c:15'])
+    expect(found({ a: member(1), b: member(2, '10.0.0.3', '10.0.0.4'), c: member(3) })).toEqual(['error etcd/peer-mismatch b:14'])
+    expect(found({ a: member(1), b: member(2), c: member(2) })).toEqual(['error etcd/peer-mismatch c:7'])
+  })
+
+  it('of unrelated clusters are not compared', () => {
+    const other = { path: 'etcd.service', text: unit('shop', 'other').text.replaceAll('10.0.0.', '10.0.1.') }
+    expect(found({ a: [unit()], b: [other] })).toEqual([])
+  })
+
+  it("of kubeadm's members count together", () => {
+    const first = pod(/,cp-2=.*/, '', 'name=cp-3', 'name=cp-1', /10\.0\.0\.3/g, '10.0.0.1')
+    expect(found({ 'cp-1': [first], 'cp-3': [pod()] })).toEqual([])
+  })
+})
