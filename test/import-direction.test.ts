@@ -8,6 +8,7 @@ const src = resolve(import.meta.dirname, '../src')
 const ranks: readonly (readonly string[])[] = [
   ['index', 'cli', 'server'],
   ['operate'],
+  ['adopt'],
   ['drill', 'advise'],
   ['faults'],
   ['report', 'probes', 'run', 'backup'],

@@ -1,4 +1,5 @@
 import { addonCodes } from './codes/addons.js'
+import { adoptCodes } from './codes/adopt.js'
 import { backupCodes } from './codes/backup.js'
 import { bundleCodes } from './codes/bundle.js'
 import { checkCodes } from './codes/check.js'
@@ -84,6 +85,7 @@ const entries: Record<ProblemName, CodeEntry> = {
   ...controlPlaneSettingCodes,
   ...editCodes,
   ...addonCodes,
+  ...adoptCodes,
   ...guardCodes,
 }
 

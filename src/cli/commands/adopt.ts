@@ -33,13 +33,13 @@ const forget = async ({ args: [name = '', more], flags }: Given, context: Contex
 
 export const adopt = defineCommand({
   path: 'adopt',
-  summary: 'Operate a cluster that was built from another computer',
+  summary: 'Operate a cluster that kubeadm or another computer has built',
   about:
-    'Copies what this computer needs to operate a cluster from a control plane, over SSH: the certificate authorities and the last applied cluster file. Writes the file to the current folder and never replaces an existing one.\nWith --observe, finds a kubeadm cluster from any of its machines and installs nothing. Then status, check, backup, drill, kubectl and ssh work with its name.',
+    'Copies what this computer needs to operate a cluster from a control plane, over SSH: the certificate authorities and the last applied cluster file. Writes the file to the current folder and never replaces an existing one.\nFor a cluster that kubeadm has built, writes a cluster file with all its settings, or names those that a file cannot express. quorate apply then takes the cluster over.\nWith --observe, finds a kubeadm cluster from any of its machines and installs nothing. Then status, check, backup, drill, kubectl and ssh work with its name.',
   arguments: [
     {
       name: 'host',
-      about: 'A control plane: USER@HOST, with :PORT when it is not 22. With --observe, any machines of the cluster',
+      about: 'A control plane: USER@HOST, with :PORT when it is not 22. For a cluster of kubeadm, also its load balancers',
       required: true,
       variadic: true,
     },
@@ -49,25 +49,42 @@ export const adopt = defineCommand({
     { flags: '--observe', about: 'Only observe a cluster that kubeadm has built; run it again after the cluster has changed' },
     { flags: '--name <name>', about: "Name of the cluster on this computer; by default kubeadm's clusterName" },
     { flags: '--forget', about: 'Remove the observed cluster with this name, and its credentials, from this computer' },
+    { flags: '--keep-balancers', about: 'Take over a cluster of kubeadm without its load balancers, which stay as they are' },
     ...loginFlags,
   ],
   examples: [
     { run: 'quorate adopt root@10.0.0.21', why: 'on the computer of a second operator, or after the first one was lost' },
+    {
+      run: 'quorate adopt root@10.0.0.21 root@10.0.0.11 root@10.0.0.12 --name shop',
+      why: 'take over a kubeadm cluster with two load balancers',
+    },
     { run: 'quorate adopt --observe admin@10.0.0.21 --name shop', why: 'check, back up and drill a kubeadm cluster as it is' },
     { run: 'quorate adopt --forget shop', why: 'stop observing it' },
   ],
   changes: 'Nothing on the cluster. Writes keys to the state directory and the cluster file to the current folder.',
   exits: [0, 1, 5, 130],
   run: async (given, context) => {
+    if (given.flags.keepBalancers && (given.flags.observe || given.flags.forget)) throw usage('--keep-balancers is only for a takeover')
     if (given.flags.forget) return forget(given, context)
     if (given.flags.observe) return observe(given, context)
-    if (given.args.length > 1 || given.flags.name !== undefined) throw usage('further hosts and --name need --observe')
     const [{ withProgress }, verbs] = await Promise.all([import('../progress/stream.js'), context.load.verbs()])
-    const { output } = given.flags
-    const request = { host: given.args[0] ?? '', ...loginIn(given) }
+    const { output, name, keepBalancers } = given.flags
+    const [host = '', ...furtherHosts] = given.args
+    const request = {
+      host,
+      furtherHosts,
+      keepBalancers: keepBalancers === true,
+      ...loginIn(given),
+      ...(typeof name === 'string' ? { name } : {}),
+    }
     const result = await withProgress('adopt', context, output, (run) => verbs.adopt({ ...request, ...run, signal: context.signal }))
     if (await printStructured(result, output, context)) return 0
-    const { cluster, file, by, at, generation } = result
+    const { cluster, file, by, at, generation, takeover } = result
+    if (takeover) {
+      const { takeoverText } = await import('../draw/takeover.js')
+      context.out.write(takeoverText(cluster, file, takeover.notes))
+      return 0
+    }
     context.out.write(
       `This computer can operate ${cluster.name} now. Its file is ${file}: change ${generation}, applied by ${by} on ${at.slice(0, 10)}.\n\nNext\n  quorate check ${file}\n  quorate plan ${file}\n`,
     )

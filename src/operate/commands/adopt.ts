@@ -4,6 +4,7 @@ import { dirname, join, resolve } from 'node:path'
 import { replaceFile } from '../../base/atomic-file.js'
 import { reasonOf } from '../../base/reason.js'
 import { toYaml } from '../../config/to-yaml.js'
+import { wayToNamed } from '../../discover/logins.js'
 import { controlDirOf } from '../../machine/control-dir.js'
 import type { Machine } from '../../machine/machine.js'
 import { sshMachineOf } from '../../machine/ssh-fleet.js'
@@ -33,13 +34,9 @@ import { changing } from '../change/locks.js'
 import type { ChangeOptions } from '../options.js'
 import { keepApplied, keepIntended } from '../state/applied.js'
 import { type StateDir, stateOf } from '../state/state.js'
+import { type TakeoverRequest, takeOver } from './take-over.js'
 
-export interface AdoptRequest extends ChangeOptions {
-  /** A control plane: USER@HOST, HOST, or either with :PORT. */
-  host: string
-  identityFile?: string
-  knownHostsFile?: string
-}
+export type AdoptRequest = TakeoverRequest
 
 export interface Adopted {
   cluster: Cluster
@@ -49,11 +46,8 @@ export interface Adopted {
   by: string
   at: string
   generation: number
-}
-
-const parseHost = (text: string): { address: string } & Pick<SshAccess, 'user' | 'port'> => {
-  const [, user, address = text, port] = /^(?:([^@]+)@)?([^:]+)(?::(\d+))?$/.exec(text) ?? []
-  return { address, ...(user ? { user } : {}), ...(port ? { port: Number(port) } : {}) }
+  /** Present if kubeadm has built the cluster. `notes`: settings that stay on the machines, or that quorate replaces. */
+  takeover?: { notes: string[] }
 }
 
 /** Writes the manifest of the network plugin next to the cluster file, because the original file is on the other operator's computer. */
@@ -76,17 +70,26 @@ const freeFile = (name: string): string => {
 /**
  * Prepares this computer to operate a cluster: copies authorities, the applied file and its number from a control plane. If a change was
  * begun and not completed, its file is the one to apply. Changes nothing on the cluster. Throws adopt-not-possible if the host does not have
- * these files, machine-of-another-cluster if this computer knows another cluster with this name.
+ * these files, machine-of-another-cluster if this computer knows another cluster with this name. A cluster that quorate has never changed is left to `takeOver`.
  */
-export const adopt = async ({ host, identityFile, knownHostsFile, ...options }: AdoptRequest): Promise<Adopted> => {
-  const { address, ...login } = parseHost(host)
-  const ssh = {
-    ...login,
-    ...(identityFile ? { identityFile: resolve(identityFile) } : {}),
-    ...(knownHostsFile ? { knownHostsFile: resolve(knownHostsFile) } : {}),
-  }
+export const adopt = async (request: AdoptRequest): Promise<Adopted> => {
+  const { host, name } = request
+  const { address, ssh = {} } = wayToNamed(host, request, 'adopt')
   const machine = sshMachineOf({ name: address, address, roles: [], ssh }, { controlDir: controlDirOf(`adopt ${host}`) })
-  return adoptFrom(machine, ssh, options).finally(() => machine.close())
+  try {
+    const owner = await ownerOf(machine)
+    const known = (owner.intended ?? owner.applied)?.cluster.name ?? owner.name
+    if (known === undefined) return await takeOver(request)
+    if ((name ?? known) !== known)
+      throw problemError('invalid-usage', {
+        command: 'adopt',
+        what: `quorate manages this cluster as ${known}`,
+        remedy: 'leave out --name',
+      })
+    return await adoptFrom(machine, ssh, request)
+  } finally {
+    await machine.close()
+  }
 }
 
 /** The same for an open connection, whose login `ssh` is used for all machines. */

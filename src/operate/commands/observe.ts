@@ -120,7 +120,7 @@ const requireName = (name: string): void => {
 }
 
 /** Only load balancers can be missed by a survey. The others are in the API or in etcd. */
-const balancersIn = (record: ObservedRecord | undefined): Cluster['machines'] =>
+export const balancersIn = (record: ObservedRecord | undefined): Cluster['machines'] =>
   record?.cluster.machines.filter(({ roles }) => roles.includes('balancer')) ?? []
 
 /**

@@ -4,6 +4,7 @@ import type { BuildOptions } from './build.js'
 import { beginVersionChange } from './change-version.js'
 import { withEncryptionSteps } from './encryption/phases.js'
 import { allExaminations, runExaminations } from './examinations.js'
+import { notePinnedClients } from './pinned-clients.js'
 import { planParts } from './plan-parts.js'
 import { type ApplyResult, reconcileParts } from './reconcile.js'
 
@@ -29,7 +30,9 @@ export const applying = (
   verb,
   run: async (context) => {
     await beginVersionChange(context)
-    return reconcileParts(context, { ...build, onAccepted: saveFile })
+    const result = await reconcileParts(context, { ...build, onAccepted: saveFile })
+    await notePinnedClients(context)
+    return result
   },
   outcomeOf: outcomeOfApply,
 })

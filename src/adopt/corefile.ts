@@ -1,0 +1,30 @@
+const servers = String.raw`(\d[\d.: ]*\d)`
+const limit = String.raw`(?: \{ max_concurrent 1000 \})?`
+
+/** A block for one domain, as in the documentation of Kubernetes. */
+const stubBlock = new RegExp(String.raw`(?<=^|\} )([a-z][\w.-]*):53 \{ errors cache 30 forward \. ${servers} \} ?`, 'g')
+
+/** kubeadm's Corefile. Clusters from earlier releases have no block after `cache`. */
+const usual = new RegExp(
+  [
+    String.raw`^\.:53 \{ errors health \{ lameduck 5s \} ready`,
+    String.raw`kubernetes (\S+) in-addr\.arpa ip6\.arpa \{ pods insecure fallthrough in-addr\.arpa ip6\.arpa ttl 30 \}`,
+    String.raw`prometheus :9153 forward \. (?:/etc/resolv\.conf|${servers})${limit}`,
+    String.raw`cache 30(?: \{ disable success \1 disable denial \1 \})? loop reload loadbalance \}$`,
+  ].join(' '),
+)
+
+/** The fields of `spec.dns` for a Corefile. Undefined if it has more than they express. */
+export const corefileSettings = (
+  text: string,
+  dnsDomain: string,
+): { upstreams?: string[]; stubDomains?: Record<string, string[]> } | undefined => {
+  const words = text.replace(/#.*/g, '').replace(/\s+/g, ' ').trim()
+  const stubs = [...words.matchAll(stubBlock)].map(([, domain = '', addresses = '']) => [domain, addresses.split(' ')])
+  const [, domain, upstreams] = usual.exec(words.replace(stubBlock, '').trim()) ?? []
+  if (domain !== dnsDomain) return undefined
+  return {
+    ...(upstreams ? { upstreams: upstreams.split(' ') } : {}),
+    ...(stubs.length > 0 ? { stubDomains: Object.fromEntries(stubs) } : {}),
+  }
+}

@@ -1,0 +1,70 @@
+import { posix } from 'node:path'
+import { versionOfProgram } from '../bundle/pins.js'
+import type { ExternalEtcd } from '../model/cluster.js'
+import { textOf } from '../model/survey.js'
+import { etcdPeerUrl } from '../render/etcd.js'
+import type { Draft } from './draft.js'
+import { fileOfFlag } from './flag-files.js'
+import { flagOf, type Manifest } from './manifest.js'
+
+/** The first release from which etcd supports an upgrade to 3.6 without stale members. */
+const oldest = '3.5.26'
+
+const compare = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true })
+const minorOf = (version: string): string => version.split('.').slice(0, 2).join('.')
+
+/** Checks the members on the control planes. Returns their image if it is newer than quorate's, because etcd never goes back. */
+export const stackedEtcd = ({ survey, obstacles }: Draft, manifests: readonly Manifest[]): string | undefined => {
+  const own = versionOfProgram('etcd')?.replace(/^v/, '') ?? ''
+  const members = survey.etcd?.find((one) => one.members)?.members ?? []
+  for (const { name, peerUrls, isLearner } of members) {
+    const machine = manifests.find(({ host }) => host.name === name)?.host.machine
+    if (machine && peerUrls.join() === etcdPeerUrl(machine) && !isLearner) continue
+    const what = `the etcd member ${name || '(not started)'} at ${peerUrls.join(', ')} is a learner, or does not have the name and the address of a control plane`
+    obstacles.push({ what, next: 'remove the member with etcdctl, or join its machine again with kubeadm' })
+  }
+  const versions = manifests.flatMap(({ host: { name: machine }, container: { image = '' } }) => {
+    const facts = survey.etcd?.find((one) => one.machine === machine)
+    const version = facts?.version
+    const refuse = (what: string, next: string): [] => {
+      obstacles.push({ machine, what, next })
+      return []
+    }
+    if (!version) return refuse(`its etcd member does not answer${facts?.error ? `: ${facts.error}` : ''}`, 'repair the member')
+    if (compare(version, oldest) < 0)
+      return refuse(`it runs etcd ${version}, and quorate continues from ${oldest}`, `update etcd to ${oldest} or later`)
+    if (compare(minorOf(version), minorOf(own)) > 0)
+      return refuse(`it runs etcd ${version}, and this quorate operates etcd ${minorOf(own)}`, `use a quorate for etcd ${minorOf(version)}`)
+    return [{ version, image }]
+  })
+  const newest = versions.sort((a, b) => compare(a.version, b.version)).at(-1)
+  return newest && compare(newest.version, own) > 0 ? newest.image.replace(/@.*/, '') : undefined
+}
+
+/** An etcd that is no static pod of the control planes stays the owner's. */
+export const ownersEtcd = (draft: Draft, apiServers: readonly Manifest[]): Partial<ExternalEtcd> => {
+  const [first] = apiServers
+  const endpoints = [...new Set(apiServers.flatMap((one) => flagOf(one, 'etcd-servers')?.split(',') ?? []))]
+  const copy = (flag: string, name: string): string => {
+    const [path, text] = [posix.join(draft.folders.secret, name), first && textOf(first.host, fileOfFlag(first, flag))]
+    if (text) draft.files.push({ path, text })
+    else
+      draft.obstacles.push({
+        what: `kube-apiserver has no readable --${flag}, and quorate uses etcd only with TLS`,
+        next: 'give etcd and its clients certificates',
+      })
+    return path
+  }
+  if (endpoints.some((one) => /\/\/(127\.|localhost)/.test(one)))
+    draft.obstacles.push({
+      what: 'kube-apiserver reaches your own etcd on loopback, which leads elsewhere on every machine',
+      next: 'write the addresses of all members in --etcd-servers',
+    })
+  draft.notes.push('etcd is no static pod of the control planes, so it stays yours: quorate neither changes nor restores it.')
+  return {
+    endpoints,
+    caFile: copy('etcd-cafile', 'etcd-ca.crt'),
+    certFile: copy('etcd-certfile', 'etcd-client.crt'),
+    keyFile: copy('etcd-keyfile', 'etcd-client.key'),
+  }
+}
