@@ -89,7 +89,7 @@ start_proxy() {
   within 15 reaches_api
 }
 restore_proxy() {
-  systemctl stop "$proxy.service"
+  systemctl stop "$proxy.service" 2>/dev/null
   systemctl stop quorate-api.socket quorate-api-held.service 2>/dev/null
   [ "$owners_proxy" = "$proxy" ] || systemctl disable --quiet "$proxy.service"
   restore_files proxy && systemctl daemon-reload || return
@@ -115,15 +115,15 @@ switch() {
   kept=$(held)
   trap end_bridge EXIT
   bridge || return
-  sender 23 3 > "$folder/other" &
+  : > "$folder/other"
+  { sender 23 3 > "$folder/other"; [ ! -s "$folder/other" ] || end_bridge; } &
   systemctl stop keepalived.service
   # For hosts that answer ARP requests only for addresses of the same interface (arp_ignore).
-  for address in $kept; do ip address replace "$address/32" dev "$interface"; done
+  [ -s "$folder/other" ] || for address in $kept; do ip address replace "$address/32" dev "$interface"; done
   wait
   if [ -s "$folder/other" ]; then
     echo "$(cat "$folder/other") also runs VRRP for the virtual IP, but is not a balancer in the cluster file"
-    for address in $kept; do ip address del "$address/32" dev "$interface"; done
-    end_bridge
+    for address in $kept; do ip address del "$address/32" dev "$interface" 2>/dev/null; done
     start_keepalived && echo 'taken back'
     return 1
   fi
