@@ -1,6 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { agrees, type Comparison, improves } from './consequences/comparison.js'
+import { keepalivedComparisons } from './consequences/keepalived.js'
 import { proxyComparisons } from './consequences/proxies.js'
 import { columns, notMeasured, report } from './support/figures.js'
 
@@ -15,7 +16,7 @@ execFileSync('ip', ['link', 'set', 'lo', 'up'])
 const delay = monitorEventLoopDelay()
 setTimeout(() => delay.enable(), 10_000)
 const comparisons: Comparison[] = []
-for (const result of await Promise.allSettled([...proxyComparisons()])) {
+for (const result of await Promise.allSettled([...proxyComparisons(), ...keepalivedComparisons()])) {
   if (result.status === 'fulfilled') comparisons.push(result.value)
   else notMeasured(String(result.reason))
 }

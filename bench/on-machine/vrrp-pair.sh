@@ -1,6 +1,6 @@
 #!/bin/bash
 # Runs haproxy and keepalived on two hosts in network namespaces, injects a fault into the holder of the virtual IP, and prints the outage
-# of a client in milliseconds, or `none` if it does not end. Started by bench/doctor-keepalived.ts in a temporary root file system, with
+# of a client in milliseconds, or `none` if it does not end. Started by bench/consequences/keepalived.ts in a temporary root file system, with
 # namespaces for mounts, network and processes, and with /lb-1.conf and /lb-2.conf.
 #   $1  proxy-stop, proxy-freeze or holder-power; empty for no fault
 #   $2  seconds after which an outage counts as permanent

@@ -20,7 +20,7 @@ export const keepalivedConf = ({ globals = [], script, instance = [], tracks = s
   [
     ...block('global_defs', ['enable_script_security', 'script_user root', ...globals]),
     ...(script ? block('vrrp_script proxy', script) : []),
-    ...block('vrrp_instance api', [
+    ...block('vrrp_instance kube', [
       'interface host0',
       'virtual_router_id 51',
       `priority ${priority}`,
@@ -69,7 +69,7 @@ export const pairOf = (parts: Parts, holder: readonly string[] = []): [string, s
 export const findingsOfPair = ([first, second]: readonly [string, string]): Finding[] =>
   findingsIn({ 'lb-1': { 'lb-1/keepalived.conf': first }, 'lb-2': { 'lb-2/keepalived.conf': second } })
 
-/** One mistake each. bench/doctor-keepalived.ts runs them with the real keepalived. */
+/** One mistake each. bench/consequences/keepalived.ts runs them with the real keepalived. */
 export const cases: readonly Case[] = [
   { rule: 'slow-detection', parts: { script: [requestScript, 'interval 3', 'fall 10', 'weight -2'] }, fault: 'proxy-stop' },
   {

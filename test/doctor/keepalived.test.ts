@@ -2,8 +2,12 @@ import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { examine } from '../../src/doctor/examine.js'
+import { severityOf } from '../../src/doctor/finding.js'
 import { behaviourOf } from '../../src/doctor/keepalived/check-script.js'
 import { vrrpInstancesOf } from '../../src/doctor/keepalived/instances.js'
+import { otherUsesOf } from '../../src/doctor/keepalived/other-uses.js'
+import { keepalived } from '../../src/doctor/keepalived/program.js'
+import { openSite } from '../../src/doctor/site.js'
 import { cases, corrected, findingsIn, findingsOfPair, keepalivedConf, pairOf, requestScript, sound } from './keepalived-files.js'
 
 const shared = readFileSync(new URL('../fixtures/doctor/keepalived/keepalived.conf', import.meta.url), 'utf8')
@@ -92,6 +96,33 @@ describe('the rules for keepalived', () => {
     expect(findingsOfPair(pairOf(corrected(parts, found[0].correction), holder))).toEqual([])
   })
 
+  it('only warns of a check of the process if nothing shows that the address is that of the API', () => {
+    const text = keepalivedConf({ script: ['script "killall -0 haproxy"'] }).replace(' kube', ' VI_1')
+    expect(alone(text)).toEqual(['process-check warning'])
+    expect(alone(text, { 'haproxy.cfg': haproxy('*:6443') })).toEqual(['process-check error'])
+  })
+
+  it('ignores the example and the copies beside keepalived.conf', () => {
+    expect(alone(good, { 'keepalived.conf.sample': keepalivedConf({}), 'keepalived.conf.bak': good.replace('id 51', 'id 5') })).toEqual([])
+  })
+
+  it.each([
+    [{}, []],
+    [{ scripts: { '/usr/bin/curl': null } }, ['ignored-check error']],
+    [{ scripts: { '/usr/bin/curl': { mode: 0o644, owner: 'root' } } }, ['ignored-check error']],
+    [{ addresses: { host0: ['10.0.2.15/24', '10.99.0.10/24'], eth1: ['10.99.0.11/24'] } }, ['wrong-interface error']],
+    [{ nonlocalBind: false }, ['nonlocal-bind error']],
+  ])('judges a live host with %j', (facts, expected) => {
+    const usual = { address: '10.99.0.11', addresses: { host0: ['10.99.0.11/24'] }, scripts: {}, nonlocalBind: true }
+    const files = [
+      { path: '/etc/keepalived/keepalived.conf', text: good },
+      { path: '/etc/haproxy/haproxy.cfg', text: haproxy('10.99.0.10:6443') },
+    ]
+    const site = openSite({ hosts: [{ name: 'lb-1', files, live: { ...usual, ...facts } }], unexamined: [] })
+    const found = keepalived.rules.flatMap(({ id, check }) => [...check(site)].map((one) => ({ rule: id, severity: severityOf(one) })))
+    expect(short(found)).toEqual(expected)
+  })
+
   it('predicts detection and takeover', () => {
     const [{ outages }] = findingsOfPair(pairOf(cases[0].parts))
     expect(outages[0]).toMatchObject({ fault: 'proxy-stop', span: { lowMs: 29_609, highMs: 33_759 } })
@@ -102,7 +133,7 @@ describe('the rules for keepalived', () => {
     ['a script after the instance', `${keepalivedConf({ tracks: true })}vrrp_script proxy {\n${requestScript}\n}`, 'ignored-check error'],
     [
       'a weight in a sync group',
-      `vrrp_sync_group g {\ngroup {\napi\nb\n}\n}\n${good.replace('fall 2', 'weight -9')}`,
+      `vrrp_sync_group g {\ngroup {\nkube\nb\n}\n}\n${good.replace('fall 2', 'weight -9')}`,
       'ignored-check error',
     ],
     ['a script that nobody tracks', keepalivedConf({ ...sound, tracks: false }), 'no-tracking error'],
@@ -118,8 +149,8 @@ describe('the rules for keepalived', () => {
   ])('finds %s', (_, text, expected) => expect(alone(text)).toEqual([expected]))
 
   it.each([
-    ['a router', keepalivedConf({}).replace('10.99.0.10', '10.99.0.1').replace(' api', ' office')],
-    ['a database', keepalivedConf({ script: ['script "/usr/bin/pgrep mysqld"', 'interval 30'] })],
+    ['a router', keepalivedConf({}).replace('10.99.0.10', '10.99.0.1').replace(' kube', ' office')],
+    ['a database', keepalivedConf({ script: ['script "/usr/bin/pgrep mysqld"', 'interval 30'] }).replace(' kube', ' db')],
     [
       'a template',
       good
@@ -218,4 +249,37 @@ describe('the rules for keepalived', () => {
     expect(alone(service('TCP_CHECK {\nconnect_timeout 8\n}', 2))).toEqual(['no-readiness error', 'slow-server-check error'])
     expect(alone(service('', 1, 80))).toEqual([])
   })
+})
+
+describe('what a load balancer does besides the API', () => {
+  const api = haproxy('*:6443')
+  const stream = 'stream {\nupstream api {\nserver 10.99.0.21:6443;\n}\nserver {\nlisten 6443;\nproxy_pass api;\n}\n}\n'
+  const web = (line) => `${stream}http {\nserver {\nlisten 80;\n${line}\n}\n}\n`
+  const usesOf = (files) =>
+    otherUsesOf(
+      { name: 'lb-1', files: Object.entries({ 'keepalived.conf': good, ...files }).map(([path, text]) => ({ path, text })) },
+      { address: '10.99.0.10', port: 6443 },
+    )
+
+  it.each([{ 'haproxy.cfg': `${api}listen stats\n  bind :9000\n  stats enable\n` }, { 'nginx.conf': web('root /var/www/html;') }])(
+    'is nothing with a status or welcome page',
+    (files) => expect(usesOf(files)).toEqual([]),
+  )
+
+  it.each([
+    [
+      { 'haproxy.cfg': `${api}listen ingress\n  bind :443\n  server w 10.99.0.31:30443\n` },
+      'haproxy also serves something else (haproxy.cfg:9)',
+    ],
+    [{ 'nginx.conf': web('location / { proxy_pass http://shop; }') }, 'nginx also serves something else (nginx.conf:13)'],
+    [{ 'nginx.conf': web('root /srv/shop;') }, 'nginx also serves something else (nginx.conf:13)'],
+    [{ 'haproxy.cfg': haproxy('*:6443,*:443') }, 'haproxy also offers the API at *:443'],
+    [{ 'haproxy.cfg': api, 'keepalived.conf': withLines('virtual_ipaddress { 10.99.0.80 }') }, 'keepalived also holds 10.99.0.80'],
+    [{ 'haproxy.cfg': api, 'keepalived.conf': withLines('notify_master /opt/move-address') }, 'keepalived uses notify_master'],
+    [
+      { 'haproxy.cfg': api, 'kubelet.conf': '    server: https://127.0.0.1:6443' },
+      'kubelet.conf uses haproxy at another address than the virtual IP',
+    ],
+    [{}, 'no haproxy or nginx forwards port 6443 to the API servers'],
+  ])('is named: %#', (files, expected) => expect(usesOf(files)).toEqual([expected]))
 })

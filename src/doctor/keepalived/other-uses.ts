@@ -55,6 +55,11 @@ export const otherUsesOf = (host: SurveyedHost, endpoint: { address: string; por
   for (const { address = '*', port } of api.listeners)
     if (port !== endpoint.port || (address !== '*' && address !== endpoint.address))
       uses.push(`${program} also offers the API at ${address}:${port}`)
+  // quorate's proxy listens only on the virtual IP.
+  const own = ['127.0.0.1', 'localhost', host.name, host.live?.address].map((name) => `server: https://${name}:${endpoint.port}`)
+  const direct = host.files.find(({ text }) => text.split('\n').some((line) => own.includes(line.trim())))
+  if (direct && api.listeners.some(({ address }) => address === '*'))
+    uses.push(`${direct.path} uses ${program} at another address than the virtual IP`)
   for (const { program: name, unit, configs: paths, executable } of host.live?.processes ?? []) {
     if (name !== program && name !== 'keepalived') continue
     const isStandard = unit === `${name}.service` && executable === `/usr/sbin/${name}` && paths.join() === standardConfigs[name]

@@ -81,7 +81,7 @@ export const keepalivedReader: Reader<Keepalived[]> = {
   name: 'keepalived',
   recognises: ({ path, text }) =>
     // Scripts, playbooks and manuals quote whole configurations.
-    !/\.(sh|bash|ya?ml|md|rst|py|rb|go|json|html|tf|adoc)$/.test(path) &&
+    !/\.(sh|bash|ya?ml|md|rst|py|rb|go|json|html|tf|adoc|c|js|ts|java|pp|log)$/.test(path) &&
     !text.startsWith('#!/') &&
     (/^\uFEFF?[ \t]*(@\S+[ \t]+)?(vrrp_instance|vrrp_script|virtual_server)[ \t]+\S/m.test(text) ||
       posix.basename(path) === 'keepalived.conf'),

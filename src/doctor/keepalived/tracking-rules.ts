@@ -1,6 +1,6 @@
 import type { Mistake } from '../finding.js'
 import type { Rule } from '../program.js'
-import { apiBalancersOf, at, type Balancer, lineOf } from './balancers.js'
+import { apiBalancersOf, at, type Balancer, lineOf, nameOfKubernetes } from './balancers.js'
 import { allOf, lastOf } from './blocks.js'
 import type { Definition, Tracked } from './checks.js'
 
@@ -151,18 +151,21 @@ const processCheck: Rule = {
   title: 'The check does not notice a proxy that hangs',
   explanation:
     'killall -0, pidof, pgrep, systemctl is-active and track_process show that a process exists. A connection to its port shows little ' +
-    'more, because the kernel accepts it. Only a request shows that the proxy works.',
+    'more, because the kernel accepts it. Only a request shows that the proxy works. This is only a warning if nothing ' +
+    'shows that the address is that of the Kubernetes API.',
   *check(site) {
     for (const balancer of apiBalancersOf(site)) {
       const checks = checksOf(balancer)
       const [first] = checks
-      if (!first || checks.some(({ kind }) => kind !== 'process') || balancer.instance.tracksMore || balancer.config.partial) continue
+      if (!first || checks.some(({ kind }) => kind !== 'process') || balancer.instance.tracksMore) continue
+      if (balancer.config.partial && checks.length < balancer.instance.tracked.length) continue
+      const isOfApi = balancer.proxies.length > 0 || site.survey.endpoint !== undefined || nameOfKubernetes.test(balancer.file.text)
       const isScript = first.block.words[0] === 'vrrp_script'
       yield {
         ...at(lastOf(first.block.children, 'script') ?? first.block),
         message: `The check ${first.name} sends no request, so it succeeds while the proxy hangs.`,
-        consequence: `If the proxy on ${balancer.name} hangs while it holds the virtual IP, the API is down until somebody logs in.`,
-        outages: [{ fault: 'proxy-freeze', span: 'until repaired' }],
+        consequence: `If the proxy on ${balancer.name} hangs while it holds the virtual IP, ${isOfApi ? 'the API is down' : 'nothing answers there'} until somebody logs in.`,
+        outages: isOfApi ? [{ fault: 'proxy-freeze', span: 'until repaired' }] : [],
         correction: [
           ...requestCheck(balancer, first.name),
           ...(isScript ? [] : ['# In the instance:', 'track_script {', `  ${first.name}`, '}']),

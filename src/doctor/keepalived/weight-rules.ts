@@ -29,6 +29,13 @@ const withoutWeight = (balancer: Balancer) => {
   }
 }
 
+/** A script that is not given may stop keepalived itself, as those of many guides do. */
+const staysDespiteCheck = (balancer: Balancer): ReturnType<typeof staysAfterStop> => {
+  const stays = staysAfterStop(balancer)
+  const isCertain = checksOf(balancer).every(({ kind }) => kind !== 'unknown')
+  return isCertain ? stays : { ...stays, consequence: `${stays.consequence.slice(0, -1)}, unless the script stops keepalived itself.` }
+}
+
 const weightTooSmall: Rule = {
   id: 'keepalived/weight-too-small',
   title: 'A failed check does not lower the priority enough',
@@ -43,7 +50,7 @@ const weightTooSmall: Rule = {
       yield {
         ...withoutWeight(balancer),
         message: `After a failed check the priority is ${failed}, which is not below the ${priorityOf(best, true)} of ${otherName(best)}.`,
-        ...staysAfterStop(balancer),
+        ...staysDespiteCheck(balancer),
       }
     }
   },
@@ -59,14 +66,10 @@ const weightWithoutPreemption: Rule = {
     for (const balancer of apiBalancersOf(site)) {
       const standbys = balancer.peers.length > 0 ? balancer.peers : [balancer]
       if (!onlyWeighs(balancer) || standbys.some(({ instance }) => instance.preempts)) continue
-      // A script that is not given may stop keepalived itself, as those of many guides do.
-      const isCertain = checksOf(balancer).every(({ kind }) => kind !== 'unknown')
-      const { consequence, outages } = staysAfterStop(balancer)
       yield {
         ...withoutWeight(balancer),
         message: 'A failed check only lowers the priority, and with nopreempt a standby does not take over for that.',
-        consequence: isCertain ? consequence : `${consequence.slice(0, -1)}, unless the script stops keepalived itself.`,
-        outages,
+        ...staysDespiteCheck(balancer),
       }
     }
   },
