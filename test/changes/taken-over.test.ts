@@ -1,0 +1,81 @@
+import { beforeAll, expect, it, vi } from 'vitest'
+import { type Finding, longestOutageMs, seriousOutageMs } from '../../src/doctor/finding.js'
+import type { DrillReport, FaultReport } from '../../src/report/drill-report.js'
+import { watchHolders } from '../foreign/holders.js'
+import { ownersCluster, patience } from '../foreign/owner.js'
+import { started } from '../lab/clusters.js'
+
+/** The steps of docs/tutorials/existing-cluster.md, on a cluster that kubeadm built. Each test needs the one before. */
+const { start, run, ends, ok, killedAt, expectUndisturbed, ...on } = ownersCluster('three', 't-taken-over')
+const name = 'shop'
+const file = `${name}.yaml`
+const balancers = ['lb-1', 'lb-2']
+const logins = ['cp-1', ...balancers].map((host) => `root@${host}`)
+const fault = 'apiserver-freeze'
+
+beforeAll(start)
+
+const drill = async (cluster: string): Promise<FaultReport & { exit: number; outageMs: number }> => {
+  const { exit, out, err } = await run(['drill', cluster, '--only', fault, '--yes', name, '-o', 'json'])
+  expect([0, 4], err).toContain(exit)
+  const drilled = (JSON.parse(out) as DrillReport).faults.find(({ id }) => id === fault)
+  expect(drilled, out).toMatchObject({ effectProof: { proven: true }, undoProof: { proven: true }, safety: { verdict: 'valid' } })
+  return { ...drilled, exit, outageMs: drilled.measured.find(({ probe }) => probe === 'new connection').spanMs }
+}
+
+const filesOfHosts = (): Promise<string[]> =>
+  Promise.all(
+    on.hosts.map((host) =>
+      on.sh(host.name, 'find /etc /usr/local /opt /root /var/lib/quorate -xdev -type f -exec sha256sum {} + 2>&1 | sort -k2'),
+    ),
+  )
+
+let files: string[]
+let predicted: Finding[]
+let firstOutageMs: number
+
+it('doctor predicts the outage', async () => {
+  files = await filesOfHosts()
+  const { findings } = JSON.parse(await ends(4, ['doctor', '--ssh', ...logins, '-o', 'json'])) as { findings: Finding[] }
+  predicted = findings.filter(({ outages }) => outages?.some((outage) => outage.fault === fault))
+  expect(predicted).toContainEqual(
+    expect.objectContaining({ severity: 'error', host: 'lb-1', at: expect.objectContaining({ file: '/etc/haproxy/haproxy.cfg' }) }),
+  )
+  expect(Math.max(...predicted.map(longestOutageMs))).toBeGreaterThanOrEqual(seriousOutageMs)
+  expect(JSON.stringify(findings)).not.toContain('k8s-vip1')
+})
+
+it('a drill measures it, and leaves nothing behind', async () => {
+  await ok('adopt', '--observe', ...logins, '--name', name)
+  const { exit, outageMs, explainedBy } = await drill(name)
+  firstOutageMs = outageMs
+  expect(outageMs).toBeGreaterThanOrEqual(seriousOutageMs)
+  expect(exit).toBe(4)
+  expect(predicted.map(({ rule }) => rule)).toContain(explainedBy[0].rule)
+  await vi.waitFor(async () => expect(await on.kubectl('get namespaces -o name')).not.toContain('quorate'), patience)
+  await vi.waitFor(expectUndisturbed, patience)
+  expect(await filesOfHosts()).toEqual(files)
+})
+
+it('adopt changes nothing on the hosts', async () => {
+  await ok('adopt', ...logins, '--name', name)
+  expect(await filesOfHosts()).toEqual(files)
+})
+
+it('apply takes it over, also if it is killed, without a restart of the application or two holders of the virtual IP', async () => {
+  const stopWatching = watchHolders(on, balancers)
+  for (const step of ['takeover/files/', 'takeover/balancers', 'control-plane/start/']) await killedAt(['apply', file], started(step))
+  await ok('apply', file)
+  const holders = stopWatching()
+  expect(holders[0]).toBe('lb-1')
+  expect(holders).not.toContain('lb-1+lb-2')
+  await expectUndisturbed()
+  expect(JSON.parse(await ok('apply', file, '-o', 'json'))).toMatchObject({ changed: 0 })
+  await ok('doctor', '--ssh', ...logins)
+})
+
+it('a second drill shows an outage at least five times shorter', async () => {
+  const { outageMs } = await drill(file)
+  expect(5 * outageMs).toBeLessThanOrEqual(firstOutageMs)
+  await vi.waitFor(expectUndisturbed, patience)
+})
