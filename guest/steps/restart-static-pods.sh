@@ -10,8 +10,9 @@
 #             once the program was `ready`, or has `answered`
 #   units     units of quorate that start before the kubelet, separated by spaces
 #   patience  time limit in seconds for a program to stop
+#   request_patience  the same for the programs other than etcd
 #   data_dir  data of the etcd member. Programs need longer to start with more data
-: "${trial:?}" "${changed?}" "${records:?}" "${programs:?}" "${units?}" "${patience:?}" "${data_dir:?}"
+: "${trial:?}" "${changed?}" "${records:?}" "${programs:?}" "${units?}" "${patience:?}" "${data_dir:?}" "${request_patience:=$patience}"
 names=$(echo "$programs" | cut -d' ' -f1)
 mib=$({ du -sm "$data_dir/member/snap" 2>/dev/null || echo 0; } | cut -f 1)
 limit=$((90 + mib / 10))
@@ -79,7 +80,7 @@ restart() {
     if [ "$one" = etcd ]; then member=etcd; elif [ -e "healthy/$one" ]; then serving="$serving $one"; else broken="$broken $one"; fi
   done
   # shellcheck disable=SC2086 # lists
-  { end 3 $broken; end "$patience" $serving; end "$patience" $member; }
+  { end 3 $broken; end "$request_patience" $serving; end "$patience" $member; }
   touch begun
   systemctl start kubelet.service
 }

@@ -129,7 +129,15 @@ const kubeadmFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, op
   { path: `${kubeadmPatchesDir}/kube-apiserver+json.yaml`, content: renderApiServerAddress(machine, listensEverywhere(cluster, machine)) },
   ...kubeletPatchFiles(cluster, machine),
   ...optionalPatches(cluster, machine),
-  ...(hasEtcdPod(machine) ? [{ path: etcdPatchPath, content: renderEtcdPatch(cluster, options) }] : []),
+  // A larger request of etcd could evict a pod from an adopted node.
+  ...(hasEtcdPod(machine)
+    ? [
+        {
+          path: etcdPatchPath,
+          content: renderEtcdPatch(cluster, machine.keep && machine.roles.includes('worker') ? { processors: 1 } : options),
+        },
+      ]
+    : []),
 ]
 
 const workerFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, options: MachineFilesOptions): ManagedFile[] => [

@@ -55,6 +55,15 @@ const programLines = (outputs: readonly Output[], awaitsApi: boolean): string =>
   return [kubelet, ...pods].map((fields) => fields.map((field) => field ?? '-').join(' ')).join('\n')
 }
 
+/**
+ * Seconds for an API server to complete its requests. With kubeadm's flags, it closes its port at once, and then waits a minute for watches that
+ * never end. A single control plane would serve nobody meanwhile.
+ */
+const requestPatience = (outputs: readonly Output[]): number => {
+  const flags = commandOf(outputs.find(({ path }) => programOf(path) === 'kube-apiserver')?.live ?? '')
+  return flags.length === 0 || flags.some((flag) => flag.startsWith('--shutdown-')) ? drainSeconds : 3
+}
+
 const problemIn = (output: string, machine: string): Problem | undefined => {
   const said = (name: string): string | undefined => new RegExp(`^${name} (.*)$`, 'm').exec(output)?.[1]?.trim()
   if (said('program') === undefined) return undefined
@@ -97,6 +106,7 @@ export const restartStaticPods = async (
     programs: programLines(outputs, awaitsApi),
     units: units.join(' '),
     patience: drainSeconds,
+    request_patience: requestPatience(outputs),
     data_dir: etcdDataDir,
   }
   const records = outputs.flatMap(({ path, action, written, wanted }) => {
