@@ -6,6 +6,8 @@ export const limits = {
   nesting: 32,
   /** Included files for one configuration. */
   includes: 1000,
+  /** In one YAML document. */
+  aliases: 100,
   totalBytes: 64 * 1024 * 1024,
   /** Files and folders. */
   entries: 20_000,

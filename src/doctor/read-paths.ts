@@ -78,7 +78,8 @@ const bytesOf = async ({ absolute, stats }: Entry, signal: AbortSignal | undefin
 const whyNoText = (bytes: Buffer): string | undefined => {
   if (bytes.length > limits.fileBytes) return tooLarge
   if (['fffe', 'feff'].includes(bytes.toString('hex', 0, 2))) return 'it is in UTF-16; save it as UTF-8'
-  return bytes.includes(0) ? 'it is not a text file' : undefined
+  if (bytes.includes(0)) return 'it is not a text file'
+  return bytes.includes('\r') && !bytes.includes('\n') ? 'its lines end with CR alone; save it with LF' : undefined
 }
 
 /** Reads files and folders. Throws if a path does not exist or the whole is beyond the limits; names single files that it leaves out. */

@@ -119,6 +119,7 @@ describe('quorate doctor', () => {
       large: 'a\n'.repeat(limits.fileBytes),
       wide: 'a'.repeat(limits.lineCharacters + 1),
       nested: `kind: KubeletConfiguration\na: ${'[\n'.repeat(100_000)}`,
+      aliases: `kind: KubeletConfiguration\na: &a b\nc:\n${'- *a\n'.repeat(limits.aliases + 1)}`,
       template: 'listen-client-urls: {{ urls }}',
       [`${'d/'.repeat(limits.folderDepth + 1)}etcd.service`]: two,
     })
@@ -130,6 +131,7 @@ describe('quorate doctor', () => {
     expect(unexamined.map(({ what, reason }) => `${what.replace(/(d\/)+/, '')}: ${reason}`).sort()).toMatchInlineSnapshot(`
       [
         "again: it is a link to what is read under its own name",
+        "aliases: it has more than 100 aliases",
         "binary: it is not a text file",
         "d: it is more than 32 folders deep",
         "etcd.service.bak: it is a sample or a backup of the file beside it",

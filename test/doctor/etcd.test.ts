@@ -47,6 +47,7 @@ describe('a mistake', () => {
     ['peers on loopback', yaml('0.0.0.0:2380', '127.0.0.1:2380'), 'error etcd/peer-mismatch 5'],
     ['a translated address', yaml('0.0.0.0:2380', '192.168.0.1:2380'), 'warning etcd/peer-mismatch 5'],
     ['the state exist', variables('"new"', '"exist"'), 'error etcd/broken 9'],
+    ['the state in capitals', variables('"new"', 'EXISTING'), 'error etcd/broken 9'],
     ['typographic quotes', variables('"new"', '”new”'), 'error etcd/broken 9'],
     ['a leading zero', unit('urls=https://10.0.0.1:2379,', 'urls=https://10.0.0.01:2379,'), 'error etcd/broken 9'],
     ['a backslash too many', unit('--peer-client-cert-auth\n', '--peer-client-cert-auth \\\nLimitNOFILE=9\n'), 'error etcd/broken 21'],

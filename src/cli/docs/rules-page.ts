@@ -9,6 +9,7 @@ const limitRows = [
   ['Nested blocks or includes', `${limits.nesting}`, 'the file is not examined'],
   ['Included files of one configuration', `${limits.includes}`, 'the file is not examined'],
   ['Sections of haproxy, lines of a section, directives of a block of nginx', `${mostParts}`, 'the file is not examined'],
+  ['Aliases in a YAML document', `${limits.aliases}`, 'the file is not examined'],
   ['Nested folders', `${limits.folderDepth}`, 'the folder is not examined'],
   ['Files and folders', `${limits.entries}`, 'nothing is examined (Q8002)'],
   ['Size of all files', `${limits.totalBytes / 2 ** 20} MiB`, 'nothing is examined (Q8002)'],

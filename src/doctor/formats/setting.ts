@@ -17,7 +17,9 @@ export const templateReason = 'it is a template; examine the file that is made f
 
 /** A variable, a specifier of systemd, or a mark that a person or a script has to replace. */
 export const isPlaceholder = (value: string): boolean =>
-  /[$<>{}%`*]|__|##|@\w+@|\.\.\.|\[[A-Za-z_ -]+\]|(\b|_)[xX]{1,3}\.[xX]|\.[xX]{1,3}\b|\b[A-Z][A-Z\d]*[_-][A-Z\d]|^[A-Z]{4,}\d*$/.test(value)
+  /[$<>{}%`*]|__|##|@\w+@|\.\.\.|\[[A-Za-z_ -]+\]|(\b|_)[xX]{1,3}\.[xX]|\.[xX]{1,3}\b|\b[A-Z][A-Z\d]*[_-][A-Z\d]|^(?!EXIST|TRUE|FALSE)[A-Z]{4,}\d*$/.test(
+    value,
+  )
 
 /** The setting, unless its value is still to be filled in. */
 export const known = (setting: Setting | undefined): Setting | undefined => (setting && !isPlaceholder(setting.value) ? setting : undefined)

@@ -1,5 +1,5 @@
-import { type Document, isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseAllDocuments } from 'yaml'
-import { checkNesting } from '../limits.js'
+import { type Document, isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseAllDocuments, visit } from 'yaml'
+import { BeyondLimit, checkNesting, limits } from '../limits.js'
 import type { Siblings, SourceFile } from '../program.js'
 import { isTemplate, linesOf, type Setting, templateReason } from './setting.js'
 
@@ -8,10 +8,10 @@ export class YamlValue {
   private readonly node: unknown
   constructor(
     node: unknown,
-    private readonly source: { file: SourceFile; document: Document; lines: LineCounter },
+    private readonly source: { file: SourceFile; targets: ReadonlyMap<Node, Node | undefined>; lines: LineCounter },
     readonly line: number,
   ) {
-    this.node = isAlias(node) ? node.resolve(source.document) : node
+    this.node = isAlias(node) ? source.targets.get(node) : node
   }
 
   private child(node: unknown, at: unknown): YamlValue {
@@ -74,6 +74,19 @@ const checkDepth = (file: SourceFile): void => {
   }
 }
 
+/** What each alias stands for, in one pass. */
+const targetsIn = (document: Document): Map<Node, Node | undefined> => {
+  const [anchors, targets] = [new Map<string, Node>(), new Map<Node, Node | undefined>()]
+  visit(document, {
+    Node: (_, node) => {
+      if (isAlias(node)) targets.set(node, anchors.get(node.source))
+      else if (node.anchor) anchors.set(node.anchor, node)
+      if (targets.size > limits.aliases) throw new BeyondLimit(`it has more than ${limits.aliases} aliases`)
+    },
+  })
+  return targets
+}
+
 /** Go's parser accepts some text that this one rejects. It rejects these too. */
 const certainErrors = ['TAB_AS_INDENT', 'BLOCK_AS_IMPLICIT_KEY']
 
@@ -87,7 +100,12 @@ const parse = (file: SourceFile): YamlFile & { isCertain?: boolean } => {
   if (!error)
     return {
       documents: all.map(
-        (document) => new YamlValue(document.contents, { file, document, lines }, lines.linePos(document.contents?.range[0] ?? 0).line),
+        (document) =>
+          new YamlValue(
+            document.contents,
+            { file, targets: targetsIn(document), lines },
+            lines.linePos(document.contents?.range[0] ?? 0).line,
+          ),
       ),
     }
   const isCertain = certainErrors.includes(error.code)
