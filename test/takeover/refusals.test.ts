@@ -17,14 +17,22 @@ const machines = adopted.machines.map(({ name, address }) => ({
 const takeover = { v: 1, machines, objects: [] }
 
 /** `files`: what cp-2 has now. */
-const refusals = async (more, { running = adopted, files = { [manifest]: 'found' }, etcd = '3.6.5', overwrite = false } = {}) => {
+const refusals = async (
+  more,
+  { running = adopted, files = { [manifest]: 'found' }, etcd = '3.6.5', overwrite = false, kernel = '6.1.0' } = {},
+) => {
   const digests = Object.entries(files).map(([path, text]) => `${sha256(text)}  ${path}\n`)
   return namesOf(
     await examineTakeover({
       baseline: baselineOf({ kind: 'apply' }, { cluster: running, ...more }, running),
       target: { fleet: fakeFleet(adopted.machines, () => ({ stdout: digests.join('') })) },
       options: { overwrite },
-      session: async () => ({ ctx: { etcd: [{ client: { status: async () => ({ version: etcd }) } }] } }),
+      session: async () => ({
+        ctx: {
+          facts: async (machine) => ({ machine, reachable: true, kernel: machine === 'w-1' ? kernel : '6.1.0' }),
+          etcd: [{ client: { status: async () => ({ version: etcd }) } }],
+        },
+      }),
     }),
   )
 }
@@ -59,6 +67,11 @@ it('replaces kept programs only after the takeover, and changes the version only
   const running = { ...adopted, kubernetesVersion: 'v1.36.3' }
   expect(await refusals({ cluster: adopted }, { running })).toEqual(['kept-programs-outdated'])
   expect(await refusals({ cluster: released }, { running })).toEqual([])
+})
+
+it('gives kube-proxy the mode nftables only if every kernel supports it', async () => {
+  expect(await refusals({ takeover }, { kernel: '5.10.0' })).toEqual([])
+  expect(await refusals({ cluster: released }, { kernel: '5.10.0' })).toEqual(['kernel-too-old w-1'])
 })
 
 it('refuses keep for a new machine', async () => {

@@ -10,7 +10,8 @@ export { outPen } from './pen.js'
 
 /** The versions, and the order in which the machines change. */
 export const upgradePlanLines = ({ from, to, continues, plan }: UpgradePlan, pen: Pen): string[] => {
-  const what = continues ? `continues with the change to ${to}` : `Kubernetes ${from} becomes ${to}`
+  const change = from === to ? `Kubernetes stays at ${to}` : `Kubernetes ${from} becomes ${to}`
+  const what = continues ? `continues with the change to ${to}` : change
   const todo = plan.steps.filter((step) => step.state === 'todo' && !step.id.startsWith('gate/')).length
   return [
     `${pen.paint.bold(plan.cluster)}: ${what}, ${plural(todo, 'step')}`,

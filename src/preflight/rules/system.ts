@@ -20,7 +20,7 @@ export const processorType: Rule = (subject) => {
 }
 
 /** kube-proxy uses nftables, which requires this version (Kubernetes documentation: virtual IPs). */
-const oldestKernel: KernelVersion = [5, 13]
+export const oldestKernel: KernelVersion = [5, 13]
 
 export const kernel: Rule = (subject) => {
   const { kernel } = subject.facts

@@ -1,6 +1,8 @@
-import { hasEtcdPod, sameMachine } from '../../../model/cluster.js'
+import { isOlderKernel } from '../../../base/kernel.js'
+import { hasEtcdPod, nodes, sameMachine, withoutMachines } from '../../../model/cluster.js'
 import { keepsPrograms, keptMachines, releasedMachines } from '../../../model/kept.js'
 import { type Problem, problem } from '../../../model/problem.js'
+import { oldestKernel } from '../../../preflight/rules/system.js'
 import { etcdImageOf } from '../../../render/kept.js'
 import { isNewer } from '../../../steps/newer-version.js'
 import { changedSinceAdoption } from '../../../steps/takeover/owners-files.js'
@@ -57,6 +59,17 @@ const olderEtcd = async ({ baseline: { cluster, takeover, files }, session }: Co
   return from ? [problem('etcd-would-be-older', { from, to })] : []
 }
 
+/** Adopted nodes have had no preflight, and their kube-proxy would not start with nftables. */
+const olderKernels = async ({ baseline: { cluster, files, absent }, session }: Context): Promise<Problem[]> => {
+  const [running] = files
+  if (!running?.keep?.kubeProxy || cluster.keep?.kubeProxy) return []
+  const { ctx } = await session()
+  const seen = await Promise.all(nodes(withoutMachines(running, absent)).map(({ name }) => ctx.facts(name)))
+  return seen
+    .filter(({ reachable, kernel }) => reachable && isOlderKernel(kernel, oldestKernel))
+    .map(({ machine, kernel }) => problem('kernel-too-old', { kernel, needs: oldestKernel.join('.') }, { machine }))
+}
+
 const changedByHand = async ({
   baseline: { cluster, takeover, owners },
   target: { fleet },
@@ -77,6 +90,7 @@ export const examineTakeover = async (context: Context<PlanOptions>): Promise<Pr
     ...wrongOrder(baseline),
     ...unhealthy(baseline),
     ...(await olderEtcd(context)),
+    ...(await olderKernels(context)),
     ...(await changedByHand(context)),
   ]
 }
