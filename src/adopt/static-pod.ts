@@ -59,6 +59,8 @@ export const podSettings = (draft: Draft, pod: StaticPod, manifests: readonly Ma
   const log = files['audit-policy-file'] ? flagOf(manifest, 'audit-log-path') : undefined
   const logOnHost = log && placeOnHost(manifest, log)?.hostPath
   if (logOnHost && logOnHost !== log) draft.notes.push(`The audit log continues in ${log} on the control planes, instead of ${logOnHost}.`)
+  // quorate would keep only ten older logs.
+  if (log?.startsWith('/') && !first.flags['audit-log-maxbackup']) flags.push(['audit-log-maxbackup', ['0']])
   const replaced = replacedVolumes(manifest, files)
   const mounted = manifest.spec.volumes?.flatMap(({ name, hostPath }) =>
     hostPath && !isKubeadmVolume(name) && !replaced.has(name) ? [hostPath.path] : [],

@@ -123,6 +123,7 @@ describe('the cluster file for a cluster of kubeadm', () => {
     // A copy would not find limits.yaml.
     expect(extraArgs.apiServer).toEqual({
       'audit-log-path': '/var/log/audit/api.log',
+      'audit-log-maxbackup': '0',
       'admission-control-config-file': '/etc/admission/all.yaml',
     })
     expect(parse(read(patches[0])).spec.volumes).toEqual([{ name: 'admission', hostPath: { path: '/etc/admission' } }])
