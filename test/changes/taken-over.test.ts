@@ -1,3 +1,5 @@
+import { mkdtempSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { beforeAll, expect, it, vi } from 'vitest'
 import { type Finding, longestOutageMs, seriousOutageMs } from '../../src/doctor/finding.js'
 import type { DrillReport, FaultReport } from '../../src/report/drill-report.js'
@@ -16,9 +18,10 @@ const fault = 'apiserver-freeze'
 beforeAll(start)
 
 const drill = async (cluster: string): Promise<FaultReport & { exit: number; outageMs: number }> => {
-  const { exit, out, err } = await run(['drill', cluster, '--only', fault, '--yes', name, '-o', 'json'])
+  const folder = mkdtempSync(join(on.cwd, 'drill-'))
+  const { exit, out, err } = await run(['drill', cluster, '--only', fault, '--yes', name, '--out', folder])
   expect([0, 4], err).toContain(exit)
-  const drilled = (JSON.parse(out) as DrillReport).faults.find(({ id }) => id === fault)
+  const drilled = (JSON.parse(readFileSync(join(folder, 'report.json'), 'utf8')) as DrillReport).faults.find(({ id }) => id === fault)
   expect(drilled, out).toMatchObject({ effectProof: { proven: true }, undoProof: { proven: true }, safety: { verdict: 'valid' } })
   return { ...drilled, exit, outageMs: drilled.measured.find(({ probe }) => probe === 'new connection').spanMs }
 }

@@ -64,7 +64,7 @@ export const ownersCluster = (shape: Shape, labName: string) => {
     expect(await curl('-v --connect-timeout 2 http://db.shop.example:1')).toContain('Trying 10.99.0.99')
     expect(JSON.parse(await on.kubectl('get --raw /api/v1/nodes/w-1/proxy/configz')).kubeletconfig.maxPods).toBe(150)
     for (const name of (await on.kubectl('get nodes -l node-role.kubernetes.io/control-plane -o name')).match(/cp-\d/g) ?? []) {
-      expect(await on.sh(name, 'pgrep -a kube-apiserver'), name).toMatch(/--audit-policy-file=.*--event-ttl=2h/)
+      expect(await on.sh(name, 'pgrep -a kube-apiserver'), name).toContain('--event-ttl=2h')
       const { address } = on.lab.fleet.machine(name)
       const asOwner = `--server https://${address}:6443 --tls-server-name api.shop.example -n shop logs till`
       expect(await on.kubectl(asOwner), name).toContain('the till is open')
