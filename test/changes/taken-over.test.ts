@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { beforeAll, expect, it, vi } from 'vitest'
 import { type Finding, longestOutageMs, seriousOutageMs } from '../../src/doctor/finding.js'
 import type { DrillReport, FaultReport } from '../../src/report/drill-report.js'
+import { goOnWithKubeadm } from '../foreign/go-on-with-kubeadm.js'
 import { watchHolders } from '../foreign/holders.js'
 import { ownersCluster, patience } from '../foreign/owner.js'
 import { started } from '../lab/clusters.js'
@@ -80,5 +81,10 @@ it('apply takes it over, also if it is killed, without a restart of the applicat
 it('a second drill shows an outage at least five times shorter', async () => {
   const { outageMs } = await drill(file)
   expect(5 * outageMs).toBeLessThanOrEqual(firstOutageMs)
+  await vi.waitFor(expectUndisturbed, patience)
+})
+
+it('the owner can go on with plain kubeadm', async () => {
+  await goOnWithKubeadm(on.sh)
   await vi.waitFor(expectUndisturbed, patience)
 })
