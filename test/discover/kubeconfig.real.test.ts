@@ -1,0 +1,82 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { surveyKubeconfig } from '../../src/discover/survey-kubeconfig.js'
+import { askEtcd } from '../../src/discover/survey-servers.js'
+import { doctor } from '../../src/operate/commands/doctor.js'
+import { readFile } from 'node:fs/promises'
+import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
+import { loopbackDial } from '../client/support/dial.js'
+import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
+
+const [etcd, binary] = [etcdBinary(), apiServerBinary()]
+
+describe.skipIf(!etcd || !binary)('a live cluster', () => {
+  const dir = mkdtempSync(join(tmpdir(), 'q-kubeconfig-'))
+  let store: EtcdCluster
+  let server: ApiServer
+
+  const kubeconfigOf = (user: object, cluster: object = {}) => {
+    const path = join(dir, 'config')
+    const entry = { server: `https://127.0.0.1:${server.port}`, 'certificate-authority': join(store.directory, 'ca.crt'), ...cluster }
+    const contexts = [{ name: 'x', context: { cluster: 'c', user: 'u' } }]
+    writeFileSync(path, JSON.stringify({ clusters: [{ name: 'c', cluster: entry }], users: [{ name: 'u', user }], contexts, 'current-context': 'x' }))
+    return path
+  }
+  const program = (text: string) => ({ exec: { command: 'sh', args: ['-c', text], env: [{ name: 'WHO', value: 'admin' }] } })
+
+  beforeAll(async () => {
+    writeFileSync(join(dir, 'tokens'), 'admin-token,admin,1,system:masters\nguest-token,guest,2\n')
+    store = await EtcdCluster.start(etcd, 1)
+    server = await ApiServer.start(binary, store, { 'authorization-mode': 'RBAC', 'token-auth-file': join(dir, 'tokens') })
+    for (const name of ['a', 'b']) await server.client.create({ apiVersion: 'v1', kind: 'Node', metadata: { name } })
+    await server.client.create({ apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default', namespace: 'kube-system' } })
+    const metadata = { name: 'coredns-1', namespace: 'kube-system', labels: { 'k8s-app': 'kube-dns' } }
+    await server.client.create({ apiVersion: 'v1', kind: 'Pod', metadata, spec: { nodeName: 'a', containers: [{ name: 'c', image: 'none' }] } })
+    await server.client.patch('/api/v1/namespaces/kube-system/pods/coredns-1/status', { status: { conditions: [{ type: 'Ready', status: 'True' }] } })
+  }, 180_000)
+
+  afterAll(async () => {
+    await server?.stop()
+    await store?.stop()
+    rmSync(dir, { recursive: true })
+  })
+
+  it.each([
+    ['a token', { token: 'admin-token' }],
+    ['a login program', program('echo "{\\"status\\":{\\"token\\":\\"$WHO-token\\"}}"')],
+  ])('is examined with %s', async (_, user) => {
+    const { findings, unexamined } = await doctor({ paths: [], kubeconfig: kubeconfigOf(user) })
+    expect(findings).toMatchObject([{ rule: 'cluster/dns-on-one-node', host: 'a' }])
+    expect(unexamined).toEqual([])
+  })
+
+  it('names what a login may not read', async () => {
+    const { api, unexamined } = await surveyKubeconfig(kubeconfigOf({ token: 'guest-token' }))
+    expect(api.nodes).toBeUndefined()
+    expect(unexamined).toEqual([{ what: expect.stringContaining('nodes'), reason: 'this login may not read that' }])
+  })
+
+  it.each([
+    ['Unauthorized', { token: 'wrong' }, {}],
+    ['ended with status 3', program('exit 3'), {}],
+    ['printed no ExecCredential', program('echo admin-token'), {}],
+    ['is not installed', { exec: { command: './missing' } }, {}],
+    ['insecure-skip-tls-verify', { token: 'admin-token' }, { 'insecure-skip-tls-verify': true }],
+    ['certificate', { token: 'admin-token' }, { 'tls-server-name': 'other.example' }],
+  ])('is refused: %s', async (reason, user, cluster) => {
+    const { problem } = await surveyKubeconfig(kubeconfigOf(user, cluster)).catch((error) => error)
+    expect(problem).toMatchObject({ code: 'Q8307', data: { reason: expect.stringContaining(reason) } })
+    expect(JSON.stringify(problem)).not.toContain('admin-token')
+  })
+
+  it('shows its etcd to the credentials of an API server', async () => {
+    const paths = Object.fromEntries(Object.entries({ ca: 'ca.crt', cert: 'api.crt', key: 'api.key' }).map(([kind, name]) => [`etcd-${kind}file`, join(store.directory, name)]))
+    const flags = { 'etcd-servers': `https://localhost:${store.members[0].clientPort}` }
+    const live = { address: '127.0.0.1', addresses: { lo: ['127.0.0.1/8'] }, processes: [{ program: 'kube-apiserver', flags, paths }] }
+    const machineOf = () => ({ read: (path: string) => readFile(path, 'utf8') })
+    const found = await askEtcd({ hosts: [{ name: 'cp-1', files: [], live }], machineOf, dial: loopbackDial() })
+    expect(found.etcd).toMatchObject([{ machine: 'cp-1', reachable: true, members: [{ name: 'm1' }] }])
+  })
+})
