@@ -18,6 +18,7 @@ lines nonlocal </proc/sys/net/ipv4/ip_nonlocal_bind
 [ ! -e /etc/quorate/applied.json ] || echo "applied${tab}yes"
 
 network=$(readlink /proc/self/ns/net)
+# shellcheck disable=SC2013
 for pid in $(grep -lsxE "$programs" /proc/[0-9]*/comm | cut -d/ -f3); do
   at=/proc/$pid
   # Pods with a network of their own are applications, such as an ingress controller.

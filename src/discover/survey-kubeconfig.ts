@@ -1,13 +1,16 @@
 import { readFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
 import { dirname, resolve } from 'node:path'
+import { stringify } from 'yaml'
+import { groupBy } from '../base/group-by.js'
 import { reasonOf } from '../base/reason.js'
 import { trustedAuthorities } from '../bundle/authorities.js'
 import { contextIn, hostAndPort, type KubeconfigFields, pemField } from '../client/kubeconfig.js'
 import { dialThrough, proxyFor } from '../client/proxy.js'
+import { staticPodsOf } from '../doctor/live/topology.js'
 import { dialDirectly } from '../machine/dial.js'
 import { problemError } from '../model/problem.js'
-import type { Survey } from '../model/survey.js'
+import type { Survey, SurveyedApi, SurveyedHost } from '../model/survey.js'
 import { endpointOf } from './endpoint.js'
 import { type ExecConfig, runLogin } from './exec-login.js'
 import { surveyApi } from './survey-api.js'
@@ -47,6 +50,19 @@ const connect = async (path: string, context: string | undefined, signal?: Abort
   return surveyApi(url.origin, { ...server, dial, ...(url.protocol === 'https:' ? secure : {}) }, signal)
 }
 
+/** The API shows each static pod, so that the rules for manifests apply. */
+const manifestsIn = (api: SurveyedApi): SurveyedHost[] => {
+  const programs = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'etcd'] as const
+  const pods = programs.flatMap((program) => staticPodsOf({ hosts: [], api }, program))
+  return [...groupBy(pods, ({ spec }) => String(spec.nodeName))].map(([name, own]) => ({
+    name,
+    files: own.map(({ metadata, spec }) => ({
+      path: `pod/${metadata.name}.yaml`,
+      text: stringify({ apiVersion: 'v1', kind: 'Pod', metadata, spec }, { lineWidth: 0 }),
+    })),
+  }))
+}
+
 /** Reads a cluster through its API alone. Throws kubeconfig-not-usable. */
 export const surveyKubeconfig = async (
   path: string,
@@ -57,5 +73,5 @@ export const surveyKubeconfig = async (
     throw problemError('kubeconfig-not-usable', { path, reason: reasonOf(cause) }, { cause })
   })
   const endpoint = endpointOf({ hosts: [], api })
-  return { hosts: [], api, ...(endpoint ? { endpoint } : {}), unexamined }
+  return { hosts: manifestsIn(api), api, ...(endpoint ? { endpoint } : {}), unexamined }
 }

@@ -20,6 +20,8 @@ export interface Diagnosis {
   findings: Finding[]
   silenced: Finding[]
   examined: ExaminedFile[]
+  /** Present if the API of a cluster was read. */
+  isLive?: true
   unexamined: Unexamined[]
 }
 
@@ -105,6 +107,7 @@ export const examine = (survey: Survey, ignore: readonly string[] = []): Diagnos
   return {
     findings: those(false),
     silenced: those(true),
+    ...(survey.api ? { isLive: true } : {}),
     examined: site.files.flatMap((file) => {
       const names = site.examined.get(file)
       return names ? [{ ...(file.host ? { host: shown(file.host) } : {}), file: shown(file.path), programs: [...names] }] : []

@@ -1,11 +1,11 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { surveyKubeconfig } from '../../src/discover/survey-kubeconfig.js'
 import { askEtcd } from '../../src/discover/survey-servers.js'
 import { doctor } from '../../src/operate/commands/doctor.js'
-import { readFile } from 'node:fs/promises'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { loopbackDial } from '../client/support/dial.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
@@ -21,7 +21,10 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
     const path = join(dir, 'config')
     const entry = { server: `https://127.0.0.1:${server.port}`, 'certificate-authority': join(store.directory, 'ca.crt'), ...cluster }
     const contexts = [{ name: 'x', context: { cluster: 'c', user: 'u' } }]
-    writeFileSync(path, JSON.stringify({ clusters: [{ name: 'c', cluster: entry }], users: [{ name: 'u', user }], contexts, 'current-context': 'x' }))
+    writeFileSync(
+      path,
+      JSON.stringify({ clusters: [{ name: 'c', cluster: entry }], users: [{ name: 'u', user }], contexts, 'current-context': 'x' }),
+    )
     return path
   }
   const program = (text: string) => ({ exec: { command: 'sh', args: ['-c', text], env: [{ name: 'WHO', value: 'admin' }] } })
@@ -33,8 +36,15 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
     for (const name of ['a', 'b']) await server.client.create({ apiVersion: 'v1', kind: 'Node', metadata: { name } })
     await server.client.create({ apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default', namespace: 'kube-system' } })
     const metadata = { name: 'coredns-1', namespace: 'kube-system', labels: { 'k8s-app': 'kube-dns' } }
-    await server.client.create({ apiVersion: 'v1', kind: 'Pod', metadata, spec: { nodeName: 'a', containers: [{ name: 'c', image: 'none' }] } })
-    await server.client.patch('/api/v1/namespaces/kube-system/pods/coredns-1/status', { status: { conditions: [{ type: 'Ready', status: 'True' }] } })
+    await server.client.create({
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata,
+      spec: { nodeName: 'a', containers: [{ name: 'c', image: 'none' }] },
+    })
+    await server.client.patch('/api/v1/namespaces/kube-system/pods/coredns-1/status', {
+      status: { conditions: [{ type: 'Ready', status: 'True' }] },
+    })
   }, 180_000)
 
   afterAll(async () => {
@@ -48,8 +58,9 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
     ['a login program', program('echo "{\\"status\\":{\\"token\\":\\"$WHO-token\\"}}"')],
   ])('is examined with %s', async (_, user) => {
     const { findings, unexamined } = await doctor({ paths: [], kubeconfig: kubeconfigOf(user) })
-    expect(findings).toMatchObject([{ rule: 'cluster/dns-on-one-node', host: 'a' }])
-    expect(unexamined).toEqual([])
+    // The authority of the test lasts a day.
+    expect(findings).toMatchObject([{ rule: 'cluster/certificate-ends' }, { rule: 'cluster/dns-on-one-node', host: 'a' }])
+    expect(unexamined).toEqual([{ what: 'the hosts', reason: expect.stringContaining('--ssh') }])
   })
 
   it('names what a login may not read', async () => {
@@ -72,7 +83,12 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
   })
 
   it('shows its etcd to the credentials of an API server', async () => {
-    const paths = Object.fromEntries(Object.entries({ ca: 'ca.crt', cert: 'api.crt', key: 'api.key' }).map(([kind, name]) => [`etcd-${kind}file`, join(store.directory, name)]))
+    const paths = Object.fromEntries(
+      Object.entries({ ca: 'ca.crt', cert: 'api.crt', key: 'api.key' }).map(([kind, name]) => [
+        `etcd-${kind}file`,
+        join(store.directory, name),
+      ]),
+    )
     const flags = { 'etcd-servers': `https://localhost:${store.members[0].clientPort}` }
     const live = { address: '127.0.0.1', addresses: { lo: ['127.0.0.1/8'] }, processes: [{ program: 'kube-apiserver', flags, paths }] }
     const machineOf = () => ({ read: (path: string) => readFile(path, 'utf8') })

@@ -47,11 +47,17 @@ const hosts = ({ unicast = true, neighbours = { [vip]: 'aa', [ip(11)]: 'aa', [ip
   balancer(11, unicast ? 12 : undefined, true),
   balancer(12, unicast ? 11 : undefined, false),
   ...[21, 22, 23].map(controlPlane),
-  { name: 'etcd-1', addresses: [ip(41)], runs: ['etcd --config-file /etc/etcd.yml'], files: { '/etc/etcd.yml': 'election-timeout: 2500\n' } },
+  {
+    name: 'etcd-1',
+    addresses: [ip(41)],
+    runs: ['etcd --config-file /etc/etcd.yml'],
+    files: { '/etc/etcd.yml': 'election-timeout: 2500\n' },
+  },
   { name: 'printer', addresses: [ip(99)] },
 ]
 
-const surveyOf = (world: World, named = [`admin@${ip(31)}`], known = []) => withSurvey({ hosts: named, known }, async (survey) => survey, world)
+const surveyOf = (world: World, named = [`admin@${ip(31)}`], known = []) =>
+  withSurvey({ hosts: named, known }, async (survey) => survey, world)
 const namesIn = ({ hosts }) => hosts.map(({ name }) => name)
 const all = ['cp-1', 'cp-2', 'cp-3', 'etcd-1', 'lb-1', 'lb-2', 'w-1']
 

@@ -30,7 +30,8 @@ describe.skipIf(!mayMount())('a host that was installed from binaries', () => {
     const files = {
       'my files/kubelet.kubeconfig': kubeconfig('127.0.0.1:6443'),
       'both.pem': leaf.cert + leaf.key,
-      'keys.yaml': 'kind: EncryptionConfiguration\nresources:\n- providers:\n  - aescbc:\n      keys:\n      - name: a\n        secret: c2VjcmV0\n',
+      'keys.yaml':
+        'kind: EncryptionConfiguration\nresources:\n- providers:\n  - aescbc:\n      keys:\n      - name: a\n        secret: c2VjcmV0\n',
       'haproxy.d/1.cfg': 'global\n',
       'haproxy.d/notes.txt': 'not read\n',
       'keepalived.conf': `include more/*.conf\n# include ${at('haproxy.d/notes.txt')}\n`,
@@ -71,7 +72,14 @@ describe.skipIf(!mayMount())('a host that was installed from binaries', () => {
 
   it('shows its files through its processes, and keeps them as they are', () => {
     const own = found.host.files.flatMap(({ path }) => (path.startsWith(dir) ? path.slice(dir.length + 1) : []))
-    expect(own.sort()).toEqual(['check.sh', 'haproxy.d/1.cfg', 'keepalived.conf', 'keys.yaml', 'more/check.conf', 'my files/kubelet.kubeconfig'])
+    expect(own.sort()).toEqual([
+      'check.sh',
+      'haproxy.d/1.cfg',
+      'keepalived.conf',
+      'keys.yaml',
+      'more/check.conf',
+      'my files/kubelet.kubeconfig',
+    ])
     expect(processOf(found.host, 'haproxy').configs).toEqual([at('haproxy.d/1.cfg')])
     expect(processOf(found.host, 'kube-controller-manager')).toBeDefined()
     expect(processOf(found.host, 'etcd').flags).toEqual({ name: 'flag', 'data-dir': '/data' })
@@ -102,8 +110,10 @@ it('drops a kubeconfig whose secrets cannot be found', () => expect(hideSecrets(
 describe('programs', () => {
   const line = (pid: number, place: string, cgroup: string, ...argv: string[]) =>
     ['process', pid, argv[0].split(':')[0], place, `0::/${cgroup}`, '', '/', Buffer.from(argv.join('\0')).toString('base64'), ''].join('\t')
-  const unit = (name: string, pid: number) => [`Id=${name}`, 'LoadState=loaded', 'UnitFileState=enabled', `MainPID=${pid}`, ''].map((one) => `unit\t${one}`)
-  const programsOf = (lines: string[], manifests = []) => findPrograms(parseHostFacts(lines.join('\n')), manifests).map(({ process, runs }) => ({ ...process, runs }))
+  const unit = (name: string, pid: number) =>
+    [`Id=${name}`, 'LoadState=loaded', 'UnitFileState=enabled', `MainPID=${pid}`, ''].map((one) => `unit\t${one}`)
+  const programsOf = (lines: string[], manifests = []) =>
+    findPrograms(parseHostFacts(lines.join('\n')), manifests).map(({ process, runs }) => ({ ...process, runs }))
   const manifest = {
     path: '/m/haproxy.yaml',
     text: JSON.stringify({

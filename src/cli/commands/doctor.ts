@@ -54,8 +54,7 @@ Each finding has its consequence and the corrected lines. It is an error if a pr
     const diagnosis = await verb.doctor({ ...sources, kubeconfig, context: named, ignore, cwd: context.cwd, signal: context.signal })
     if (!(await printStructured(diagnosis, given.flags.output, context)))
       context.out.write(diagnosisText(diagnosis, context.outPalette, Math.min(sizeOf(context.out).columns, 120), context.verbose))
-    if (given.args.length > 0 && diagnosis.examined.length + diagnosis.findings.length === 0)
-      throw problemError('doctor-examined-nothing', {})
+    if (!diagnosis.isLive && diagnosis.examined.length + diagnosis.findings.length === 0) throw problemError('doctor-examined-nothing', {})
     return diagnosis.findings.some(({ severity }) => severity === 'error') ? 4 : 0
   },
 })

@@ -58,8 +58,8 @@ const unexaminedLines = ({ unexamined }: Diagnosis, paint: Palette, all: boolean
   ]
 }
 
-const summaryLines = ({ findings, silenced, examined }: Diagnosis, paint: Palette, columns: number): string[] => {
-  if (examined.length + findings.length + silenced.length === 0) return []
+const summaryLines = ({ findings, silenced, examined, isLive }: Diagnosis, paint: Palette, columns: number): string[] => {
+  if (!isLive && examined.length + findings.length + silenced.length === 0) return []
   const errors = findings.filter(({ severity }) => severity === 'error').length
   const hosts = new Set(examined.flatMap(({ host }) => host ?? [])).size
   const programs = [...new Set(examined.flatMap((one) => one.programs))].join(', ')

@@ -4,7 +4,7 @@ import { groupBy } from '../../base/group-by.js'
 import { serverIn } from '../../client/kubeconfig.js'
 import { programOf, type Survey, type SurveyedCertificate, type SurveyedHost, textOf } from '../../model/survey.js'
 import type { Rule } from '../program.js'
-import { apiServerOn, isLoopback, onlyServerAt } from './topology.js'
+import { apiServerOn, hasHosts, isLoopback, onlyServerAt } from './topology.js'
 
 const dayMs = 86_400_000
 const admin = '/etc/kubernetes/admin.conf'
@@ -43,7 +43,7 @@ same day, so they expire together, and redundancy does not help. Doctor warns 30
 that of an authority. It looks only at files that a program uses.`,
   *check({ survey: { hosts, api } }) {
     const nowMs = Date.now()
-    const served = hosts.length === 0 && api?.certificate ? [{ name: undefined, all: [api.certificate] }] : []
+    const served = !hasHosts({ hosts }) && api?.certificate ? [{ name: undefined, all: [api.certificate] }] : []
     for (const { name, all } of [...hosts.map((host) => ({ name: host.name, all: inUseOn(host) })), ...served]) {
       const near = all.filter((one) => isNearEnd(one, nowMs))
       for (const [hasEnded, ending] of groupBy(near, ({ notAfterMs }) => notAfterMs < nowMs)) {

@@ -2,7 +2,7 @@ import { hostAndPort, serverIn } from '../../client/kubeconfig.js'
 import { programOf, type Survey, type SurveyedHost, textOf } from '../../model/survey.js'
 import type { Mistake } from '../finding.js'
 import type { Rule } from '../program.js'
-import { type ApiServerAt, apiServersOf, onlyServerAt, untilRepaired, yamlIn } from './topology.js'
+import { type ApiServerAt, apiServersOf, hasHosts, onlyServerAt, untilRepaired, yamlIn } from './topology.js'
 
 /** The endpoint for corrections, unless it is one API server itself. */
 const entryOf = (survey: Survey): { host: string; port: number | string } =>
@@ -121,7 +121,7 @@ cluster-info names one control plane. The cluster survives its loss, but whoever
         const { server, ...place } = inFile(survey, host, path) ?? {}
         if (server) yield { ...place, ...about("The administrator's kubeconfig", server) }
       }
-    const given = survey.hosts.length === 0 ? pinnedTo(survey, hostAndPort(survey.api?.server)) : undefined
+    const given = !hasHosts(survey) ? pinnedTo(survey, hostAndPort(survey.api?.server)) : undefined
     if (given) yield about('The given kubeconfig', given.name)
     const published = pinnedTo(
       survey,

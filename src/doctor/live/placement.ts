@@ -3,7 +3,7 @@ import { isReady } from '../../client/kubernetes-object.js'
 import { quorumOf } from '../../model/cluster.js'
 import type { Survey, SurveyedObject } from '../../model/survey.js'
 import type { Rule } from '../program.js'
-import { apiServersOf, isControlPlaneNode, staticPodsOf, untilRepaired, zoneOf } from './topology.js'
+import { apiServersOf, hasHosts, isControlPlaneNode, staticPodsOf, untilRepaired, zoneOf } from './topology.js'
 
 export const dnsPodsOf = ({ api }: Pick<Survey, 'api'>): SurveyedObject[] =>
   (api?.pods ?? []).filter((pod) => pod.metadata.labels?.['k8s-app'] === 'kube-dns' && isReady(pod as object))
@@ -70,7 +70,7 @@ but nothing is scheduled, repaired or changed. quorate advise helps to decide wh
     const unread = unreached.filter(({ roles }) => !roles.includes('worker') && !roles.includes('balancer') && !roles.includes('etcd'))
     const counts = [api?.nodes?.filter(isControlPlaneNode).length ?? 0, api?.apiServers?.length ?? 0, 1 + unread.length]
     const correction = ['# Use three control planes behind one address. quorate adopt and quorate apply can add them.']
-    const members = hosts.length === 0 ? memberNodesOf(survey) : []
+    const members = !hasHosts({ hosts }) ? memberNodesOf(survey) : []
     if (only && !other && api?.nodes && Math.max(...counts) === 1)
       yield {
         host: only.name,

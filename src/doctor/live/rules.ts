@@ -5,6 +5,7 @@ import { keysDiffer } from './keys.js'
 import { pinnedComponent, pinnedUser } from './pinned.js'
 import { dnsOnOneNode, quorumInOneZone, tooFewControlPlanes } from './placement.js'
 import { notRunning } from './services.js'
+import { hasHosts } from './topology.js'
 
 /** The rules that need a live cluster. */
 export const liveRules: readonly Rule[] = [
@@ -20,4 +21,4 @@ export const liveRules: readonly Rule[] = [
   certificateLacksName,
   keysDiffer,
   notRunning,
-].map((rule) => ({ ...rule, check: (site) => (site.survey.api || site.survey.hosts.some(({ live }) => live) ? rule.check(site) : []) }))
+].map((rule) => ({ ...rule, check: (site) => (site.survey.api || hasHosts(site.survey) ? rule.check(site) : []) }))

@@ -25,6 +25,9 @@ export const controlPlaneKeys = ['node-role.kubernetes.io/control-plane', 'node-
 
 export const isControlPlaneNode = ({ metadata: { labels = {} } }: SurveyedObject): boolean => controlPlaneKeys.some((key) => key in labels)
 
+/** Whether a host was read, not only the API. */
+export const hasHosts = ({ hosts }: Pick<Survey, 'hosts'>): boolean => hosts.some(({ live }) => live)
+
 export const isLoopback = (host: string): boolean => /^(127\.|localhost$|::1$)/.test(host)
 
 export const nodeAddressOf = (node: SurveyedObject): string | undefined =>

@@ -5,7 +5,7 @@ import { problem, problemError } from '../../model/problem.js'
 import type { Permissions, VerbOptions } from '../options.js'
 import { possibleFiles, readApplied, readIntended } from '../state/applied.js'
 import type { Applied } from '../state/change-record.js'
-import { readObserved } from '../state/observed.js'
+import { readObserved, requireNotObserved } from '../state/observed.js'
 import { type Place, placeOfName, type StateDir, stateOf } from '../state/state.js'
 import { loadOrDefault } from './load.js'
 import { placeOf, reachedAs, type Target, targetOf } from './place.js'
@@ -38,10 +38,16 @@ const find = async (fileOrName: string | undefined, emit: Emit, only: Place | un
 /**
  * Finds the cluster of a file or a name, for commands that build it. Without either, the built-in cluster. A name means the last change that was
  * begun. If it was not completed, the command continues it instead of reverting it. Throws cluster-in-two-places, unless the command works `only` in
- * one of them.
+ * one of them, and cluster-only-observed.
  */
-export const findTarget = (fileOrName: string | undefined, emit: Emit, only?: Place): Promise<Target> =>
-  find(fileOrName, emit, only, lastBegun)
+export const findTarget = async (fileOrName: string | undefined, emit: Emit, only?: Place): Promise<Target> => {
+  const target = await find(fileOrName, emit, only, lastBegun)
+  await requireNotObserved(target.state)
+  return target
+}
+
+/** The same for backups, which are also made of an observed cluster. */
+export const findBackedUp = (fileOrName: string | undefined, emit: Emit): Promise<Target> => find(fileOrName, emit, undefined, lastBegun)
 
 /** The same for commands that observe or operate a cluster as it runs. A name means the last completed change. */
 export const findRunning = (fileOrName: string | undefined, emit: Emit): Promise<Target> => find(fileOrName, emit, undefined, lastApplied)

@@ -6,7 +6,7 @@ import { unpack } from '../../backup/unpack.js'
 import { problemError } from '../../model/problem.js'
 import { ownerOf, requireOwnership } from '../access/ownership.js'
 import type { Target } from '../access/place.js'
-import { findTarget, withSession } from '../access/target.js'
+import { findBackedUp, withSession } from '../access/target.js'
 import type { VerbOptions } from '../options.js'
 import { type BackupMade, saveBackup } from '../reconcile/save-backup.js'
 import { meetingHosts } from '../state/applied.js'
@@ -24,7 +24,7 @@ export type { BackupMade }
  * authorities, the certificates and keys of all machines, and the cluster file. Volumes are not included.
  */
 export const createBackup = async (file: string | undefined, request: BackupRequest): Promise<BackupMade> => {
-  const target = await findTarget(file, request.emit)
+  const target = await findBackedUp(file, request.emit)
   if (target.cluster.etcd.external && !target.cluster.observed) throw problemError('etcd-is-external', { cluster: target.cluster.name })
   return withSession(target, request, async (session) => {
     if (!target.lab && !target.cluster.observed) await requireCurrent(target)

@@ -47,8 +47,8 @@ const onMachine = async (machine: Machine): Promise<CertificateRow[]> =>
  * Lists the certificates on all machines and on this computer, ordered by expiry. Emits a warning for each machine that does not respond.
  */
 export const listCertificates = (file: string | undefined, options: VerbOptions): Promise<CertificateRow[]> =>
-  withReader(file, options, async ({ cluster, fleet, pki }) => {
-    if (!pki) throw problemError('cluster-not-built', { cluster: cluster.name })
+  withReader(file, options, async ({ cluster, fleet, pki, credentials }) => {
+    if (!credentials) throw problemError('cluster-not-built', { cluster: cluster.name })
     const asked = cluster.machines.map(async ({ name, address }) =>
       onMachine(fleet.machine(name)).catch((error: unknown) => {
         const data = { address, reason: reasonOf(error) }
@@ -56,7 +56,7 @@ export const listCertificates = (file: string | undefined, options: VerbOptions)
         return []
       }),
     )
-    const own = (await pki.expiry())
+    const own = ((await pki?.expiry()) ?? [])
       .filter((one) => one.name.startsWith('operator/'))
       .map((one) => ({ ...one, subject: 'credentials of this computer', isAuthority: false }))
     return [...(await Promise.all(asked)).flat(), ...own].sort((a, b) => a.notAfter.localeCompare(b.notAfter))

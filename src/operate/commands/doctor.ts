@@ -30,7 +30,8 @@ const surveyOf = async ({ paths, hosts = [], kubeconfig, context, cwd = process.
           context,
           ...(signal ? { signal } : {}),
         })
-  if (hosts.length === 0) return ofApi ?? readPaths(paths, cwd, signal)
+  const unread = { what: 'the hosts', reason: 'load balancers, kubelets and keys need --ssh USER@HOST' }
+  if (hosts.length === 0) return ofApi ? { ...ofApi, unexamined: [...ofApi.unexamined, unread] } : readPaths(paths, cwd, signal)
   return (await import('../../discover/survey-cluster.js')).surveyCluster({ ...rest, hosts, ...(ofApi ? { ofApi } : {}) })
 }
 

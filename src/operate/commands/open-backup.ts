@@ -14,7 +14,7 @@ import { authoritiesExist, crossSignedName, exportAuthorities } from '../../pki/
 import { isSuccessor } from '../../pki/rotation.js'
 import { quotaBytesOf } from '../../render/etcd.js'
 import { type Target, targetOf } from '../access/place.js'
-import { findTarget, withSession } from '../access/target.js'
+import { findBackedUp, withSession } from '../access/target.js'
 import type { ApplyOptions, VerbOptions } from '../options.js'
 import { requireOthersGone } from '../reconcile/former-machines.js'
 import { describeChange, readApplied, readIntended } from '../state/applied.js'
@@ -135,7 +135,7 @@ export const succeeds = (files: Files, former: Files): boolean =>
 const targetFor = async (contents: Unpacked, file: string | undefined, emit: VerbOptions['emit']): Promise<Target> => {
   const { cluster, place } = contents.manifest
   if (file !== undefined) {
-    const target = await findTarget(file, emit)
+    const target = await findBackedUp(file, emit)
     if (target.cluster.name === cluster) return target
     throw problemError('backup-of-another-cluster', { name: file, backup: cluster, cluster: target.cluster.name })
   }

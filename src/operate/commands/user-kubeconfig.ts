@@ -5,6 +5,7 @@ import { adminGroup } from '../../pki/subjects.js'
 import { issueKubeconfig, type UserKubeconfig, type UserRequest, userOf } from '../../pki/user-kubeconfig.js'
 import { findRunning } from '../access/target.js'
 import type { VerbOptions } from '../options.js'
+import { requireNotObserved } from '../state/observed.js'
 import { kubeconfig } from './kubectl.js'
 
 export interface IssuedKubeconfig extends UserKubeconfig {
@@ -17,6 +18,7 @@ export const userKubeconfig = async (file: string | undefined, request: UserRequ
   const user = userOf(request)
   const admin = await kubeconfig(file, options)
   const { state } = await findRunning(file, () => {})
+  await requireNotObserved(state)
   const { certificates } = await readAuthorities(state.pki)
   const issued = await issueKubeconfig(user, admin.text, certificates.ca, Date.now())
   if (Date.parse(issued.expires) <= Date.now()) throw problemError('authority-expired', { name: commonNames.ca, date: issued.expires })

@@ -6,7 +6,11 @@ import { TestAuthority } from '../../client/support/certificates.js'
 import { encryption, ip, kubeconfig, kubeletConf, served, sound } from './surveys.js'
 
 const on = (survey, name) => survey.hosts.find((host) => host.name === name)
-const write = (survey, name, path, text) => Object.assign(on(survey, name).files.find((file) => file.path === path), { text })
+const write = (survey, name, path, text) =>
+  Object.assign(
+    on(survey, name).files.find((file) => file.path === path),
+    { text },
+  )
 const serve = async (survey, name, ...how) => on(survey, name).live.certificates.splice(0, 1, ...(await served(...how)))
 const stop = (survey, name) => on(survey, name).live.stopped.push(on(survey, name).live.processes.pop())
 const release = (survey) => on(survey, 'lb-1').live.addresses.eth0.pop()
@@ -24,7 +28,10 @@ const cases: Record<string, [(survey) => unknown, ...string[]]> = {
   'only the API is known': [(s) => s.hosts.splice(0)],
   'the login may read nothing': [(s) => Object.assign(s, { hosts: [], api: { server: s.api.server, configMaps: {} } })],
   'a worker names a control plane': [(s) => write(s, 'w-1', kubeletConf, first), 'error pinned-component w-1'],
-  'a worker names a control plane by its name': [(s) => write(s, 'w-1', kubeletConf, kubeconfig('cp-2:6443')), 'error pinned-component w-1'],
+  'a worker names a control plane by its name': [
+    (s) => write(s, 'w-1', kubeletConf, kubeconfig('cp-2:6443')),
+    'error pinned-component w-1',
+  ],
   'a worker uses a name with all API servers': [
     (s) => {
       write(s, 'w-1', kubeletConf, kubeconfig('api:6443'))
@@ -32,23 +39,37 @@ const cases: Record<string, [(survey) => unknown, ...string[]]> = {
     },
   ],
   'a control plane names another': [(s) => write(s, 'cp-2', kubeletConf, first), 'error pinned-component cp-2'],
-  'kube-proxy names a control plane': [(s) => Object.assign(s.api.configMaps['kube-proxy'], { 'kubeconfig.conf': first }), 'error pinned-component'],
+  'kube-proxy names a control plane': [
+    (s) => Object.assign(s.api.configMaps['kube-proxy'], { 'kubeconfig.conf': first }),
+    'error pinned-component',
+  ],
   'a network plugin names a control plane': [
     (s) => {
-      const env = [{ name: 'KUBERNETES_SERVICE_HOST', value: ip(21) }, { name: 'KUBERNETES_SERVICE_PORT', value: '6443' }]
+      const env = [
+        { name: 'KUBERNETES_SERVICE_HOST', value: ip(21) },
+        { name: 'KUBERNETES_SERVICE_PORT', value: '6443' },
+      ]
       s.api.daemonSets.push({ metadata: { name: 'net' }, spec: { template: { spec: { containers: [{ env }] } } } })
     },
     'error pinned-component',
   ],
   'admin.conf names another control plane': [(s) => write(s, 'cp-2', '/etc/kubernetes/admin.conf', first), 'warning pinned-user cp-2'],
-  'the given kubeconfig names a control plane': [(s) => Object.assign(s, { hosts: [], api: { ...s.api, server: `https://${ip(22)}:6443` } }), 'warning pinned-user'],
+  'the given kubeconfig names a control plane': [
+    (s) => Object.assign(s, { hosts: [], api: { ...s.api, server: `https://${ip(22)}:6443` } }),
+    'warning pinned-user',
+  ],
   'DNS is on one node': [(s) => Object.assign(s.api.pods[1].spec, { nodeName: 'cp-1' }), 'warning dns-on-one-node cp-1'],
-  'two members share a zone': [(s) => Object.assign(s.api.nodes[1].metadata.labels, { 'topology.kubernetes.io/zone': 'z21' }), 'warning quorum-in-one-zone'],
+  'two members share a zone': [
+    (s) => Object.assign(s.api.nodes[1].metadata.labels, { 'topology.kubernetes.io/zone': 'z21' }),
+    'warning quorum-in-one-zone',
+  ],
   'one control plane': [(s) => without(s, 'cp-2', 'cp-3'), 'error too-few-control-planes cp-1'],
   'two control planes, seen through the API': [(s) => without(s, 'cp-3') ?? s.hosts.splice(0), 'error too-few-control-planes'],
   'a certificate ends in a week': [(s) => serve(s, 'cp-2', undefined, 7), 'warning certificate-ends cp-2'],
   'a certificate has ended': [(s) => serve(s, 'cp-2', undefined, -1), 'error certificate-ends cp-2'],
-  'an old copy has ended': [async (s) => on(s, 'cp-2').live.certificates.push({ ...(await served(undefined, -1))[0], path: '/pki/old.crt' })],
+  'an old copy has ended': [
+    async (s) => on(s, 'cp-2').live.certificates.push({ ...(await served(undefined, -1))[0], path: '/pki/old.crt' }),
+  ],
   'a certificate lacks the virtual IP': [(s) => serve(s, 'cp-3', ['10.96.0.1']), 'error certificate-lacks-name cp-3'],
   'another authority': [
     async (s) => on(s, 'cp-1').live.certificates.splice(1, 1, ...certificatesIn('/pki/ca.crt', (await TestAuthority.make(3000)).ca)),
@@ -68,7 +89,10 @@ const cases: Record<string, [(survey) => unknown, ...string[]]> = {
   'a holder that was not found': [(s) => release(s) && Object.assign(on(s, 'w-1').live.neighbours, { [ip(10)]: 'aa' })],
   'a holder without keepalived': [(s) => stop(s, 'lb-1'), 'error virtual-ip-holders lb-1', 'warning not-running lb-1'],
   'a standby without keepalived': [(s) => on(s, 'lb-2').live.processes.pop(), 'warning not-running lb-2'],
-  'a proxy that is not enabled': [(s) => Object.assign(on(s, 'lb-2').live.units['haproxy.service'], { enabled: false }), 'warning not-running lb-2'],
+  'a proxy that is not enabled': [
+    (s) => Object.assign(on(s, 'lb-2').live.units['haproxy.service'], { enabled: false }),
+    'warning not-running lb-2',
+  ],
   'the endpoint is one host': [
     (s) => {
       without(s, 'lb-2')
@@ -77,7 +101,10 @@ const cases: Record<string, [(survey) => unknown, ...string[]]> = {
     },
     'error one-load-balancer lb-1',
   ],
-  'a node has the virtual IP': [(s) => Object.assign(s.api.nodes[3].status.addresses[0], { address: ip(10) }), 'warning node-has-virtual-ip w-1'],
+  'a node has the virtual IP': [
+    (s) => Object.assign(s.api.nodes[3].status.addresses[0], { address: ip(10) }),
+    'warning node-has-virtual-ip w-1',
+  ],
 }
 
 it.each(Object.entries(cases))('%s', async (_, [change, ...expected]) => {

@@ -63,13 +63,19 @@ export const served = async (names = [ip(10), '10.96.0.1'], days = 300) =>
 const certificates = [...(await served()), ...certificatesIn('/pki/ca.crt', authority.ca)]
 
 export const encryption = (...keys: string[]) =>
-  JSON.stringify({ resources: [{ providers: [...keys.map((name) => ({ aescbc: { keys: [{ name, secret: name }] } })), { identity: {} }] }] })
+  JSON.stringify({
+    resources: [{ providers: [...keys.map((name) => ({ aescbc: { keys: [{ name, secret: name }] } })), { identity: {} }] }],
+  })
 
 const controlPlane = (n: number) =>
   host(
     `cp-${n - 20}`,
     n,
-    { [kubeletConf]: kubeconfig(`${ip(n)}:6443`), '/etc/kubernetes/admin.conf': kubeconfig(`${ip(10)}:6443`), '/pki/keys': encryption('a') },
+    {
+      [kubeletConf]: kubeconfig(`${ip(n)}:6443`),
+      '/etc/kubernetes/admin.conf': kubeconfig(`${ip(10)}:6443`),
+      '/pki/keys': encryption('a'),
+    },
     {
       processes: [
         process('kube-apiserver', {
@@ -110,7 +116,11 @@ export const sound = (): Survey => {
       server: `https://${ip(10)}:6443`,
       nodes: [...planes.map((name, i) => node(name, 21 + i, { 'node-role.kubernetes.io/control-plane': '' })), node('w-1', 31)],
       pods: [
-        ...['cp-1', 'w-1'].map((nodeName) => ({ metadata: { name: 'coredns', labels: { 'k8s-app': 'kube-dns' } }, spec: { nodeName }, status: ready })),
+        ...['cp-1', 'w-1'].map((nodeName) => ({
+          metadata: { name: 'coredns', labels: { 'k8s-app': 'kube-dns' } },
+          spec: { nodeName },
+          status: ready,
+        })),
         ...planes.flatMap((name) => [mirror('kube-apiserver', name), mirror('etcd', name)]),
       ],
       daemonSets: [{ metadata: { name: 'kube-proxy', namespace: 'kube-system' } }],

@@ -1,0 +1,65 @@
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { observedCluster } from '../../src/discover/observed-cluster.js'
+import { findRunning, openReader } from '../../src/operate/access/target.js'
+import { changing } from '../../src/operate/change/locks.js'
+import { apply, forget, plan, planRotation } from '../../src/operate/index.js'
+import { keepObserved, readObserved } from '../../src/operate/state/observed.js'
+import { stateOf } from '../../src/operate/state/state.js'
+import { sound } from '../doctor/live/surveys.js'
+
+const options = { emit: () => {}, listen: () => () => {}, signal: new AbortController().signal }
+const credentials = { api: { ca: 'ca', cert: 'cert', key: 'key' } }
+const cluster = observedCluster(sound(), 'shop', ['admin@cp-1'])
+let root: string
+
+beforeEach(async () => {
+  root = mkdtempSync(join(tmpdir(), 'q-observed-'))
+  vi.stubEnv('QUORATE_STATE', root)
+  await keepObserved(stateOf('shop', 'hosts'), { cluster, credentials })
+})
+afterEach(() => {
+  vi.unstubAllEnvs()
+  rmSync(root, { recursive: true })
+})
+
+it('an observed cluster is found by its name, with its credentials and without authorities', async () => {
+  const session = await openReader(await findRunning('shop', options.emit), options)
+  await session.close()
+  expect(session).toMatchObject({ cluster, credentials, pki: undefined })
+  expect([...session.connections.apiServers.keys()]).toEqual(['cp-1', 'cp-2', 'cp-3'])
+  expect(statSync(session.state.observed).mode & 0o777).toBe(0o600)
+})
+
+it('refuses changes, and names the command that takes it over', async () => {
+  const work = vi.fn(async () => {})
+  const locked = (verb: string) => changing(verb, [{ cluster, state: { place: 'hosts' } }], options, work, () => ({ changed: 0 }))
+  for (const command of [
+    () => apply('shop', options),
+    () => plan('shop', options),
+    () => planRotation('shop', undefined, options),
+    () => locked('etcd defrag'),
+  ])
+    await expect(command()).rejects.toMatchObject({ problem: { code: 'Q8301', data: { host: 'admin@cp-1' } } })
+  expect(work).not.toHaveBeenCalled()
+  await locked('drill')
+  expect(work).toHaveBeenCalled()
+})
+
+it('is forgotten with its credentials, but not after a takeover', async () => {
+  const state = stateOf('shop', 'hosts')
+  writeFileSync(state.cluster, '{}')
+  expect(await readObserved(state)).toBeUndefined()
+  await expect(forget('shop', options)).rejects.toMatchObject({ problem: { code: 'Q8305' } })
+  rmSync(state.cluster)
+  await forget('shop', options)
+  expect(existsSync(state.dir)).toBe(false)
+})
+
+it('does not read the record of a later format', async () => {
+  const state = stateOf('shop', 'hosts')
+  writeFileSync(state.observed, readFileSync(state.observed, 'utf8').replace('"v": 1', '"v": 2'))
+  await expect(readObserved(state)).rejects.toMatchObject({ problem: { code: 'Q4053' } })
+})
