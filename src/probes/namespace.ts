@@ -57,3 +57,10 @@ export const makeNamespace = async (
         () => false,
       )
 }
+
+/** Whether the namespace is gone within this time. Its controller begins to delete the objects only after five seconds. */
+export const awaitRemoval = ({ connections }: MeasuredCluster, name: string, withinMs: number, signal: AbortSignal): Promise<boolean> => {
+  const isGone = async (): Promise<true | undefined> =>
+    (await connections.anyServer.ask(async (client) => (await client.find(pathOf(name))) === undefined)) || undefined
+  return until<boolean>({ everyMs: 500, withinMs, signal, passing: () => true }, isGone, () => false).catch(() => false)
+}

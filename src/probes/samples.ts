@@ -54,9 +54,14 @@ export interface Interval {
 /** Class and server, as in the names of lanes. */
 export const nameOf = (series: Series): string => (series.server === undefined ? series.probe : `${series.probe}: ${series.server}`)
 
+/** Half of the shortest deadline, which is that of a connection. */
+const harmlessStallMs = 250
+
 /**
  * Whether a sample is void because the process that took it stood still for more than an interval. A stall that is short compared to the
  * duration of the request does not explain a failure: a server that did not respond for 2 s was unresponsive.
+ * On the computer of the servers, a short stall stands for a longer one of theirs. On another computer (`isRemote`), they have had all the
+ * remaining time.
  */
-export const isVoid = (stalledMs: number, tookMs: number, intervalMs: number): boolean =>
-  stalledMs > intervalMs && stalledMs > tookMs * 0.05
+export const isVoid = (stalledMs: number, tookMs: number, intervalMs: number, isRemote = false): boolean =>
+  stalledMs > intervalMs && stalledMs > (isRemote ? Math.max(harmlessStallMs, tookMs / 2) : tookMs * 0.05)

@@ -9,7 +9,7 @@ import { type Relay, startRelay } from './ssh-relay.js'
 export const newRun = (): string => `q${Date.now().toString(36)}`
 export const namespaceOf = (run: string): string => `quorate-drill-${run}`
 
-const configOf = ({ cluster, adminTls }: MeasuredCluster, run: string, rates: Rates): LoadClientConfig => {
+const configOf = ({ cluster, fleet, adminTls }: MeasuredCluster, run: string, rates: Rates): LoadClientConfig => {
   const { ca, cert = '', key = '' } = adminTls
   const servers = apiEndpoints(cluster).map(({ name, address, port }) => ({ name, addresses: [{ host: address, port }] }))
   return {
@@ -20,6 +20,7 @@ const configOf = ({ cluster, adminTls }: MeasuredCluster, run: string, rates: Ra
     serverName: 'kubernetes',
     namespace: namespaceOf(run),
     run,
+    isRemote: !fleet.isLab,
     // With node-local proxies, the endpoint is a single machine for clients outside the nodes. New connections are then tested on the nodes
     // (samplers/in-cluster.ts).
     rates: cluster.balancer === 'node-local' ? { ...rates, newHz: 0 } : rates,

@@ -53,7 +53,7 @@ const judgeAll = (url: string, faults: readonly FaultReport[]): Judged => {
   if (tried.length === 0) return { verdict: 'not-evaluated', says: 'met no fault' }
   if (having('not-evaluated')) return { verdict: 'not-evaluated', says: `was not evaluated in ${having('not-evaluated')}` }
   const faultCount = tried.filter(({ fault }) => fault.control === undefined).length
-  const of = `${plural(faultCount, 'fault')}${faultCount < tried.length ? ' and without a quorum' : ''}`
+  const of = `${plural(faultCount, 'fault')}${tried.some(({ fault }) => fault.id === 'quorum-lost') ? ' and without a quorum' : ''}`
   const all = tried.flatMap(({ result }) => result.measured)
   if (all.every(({ failed }) => failed === 0)) return { verdict: 'pass', says: `answered every request in ${of}` }
   const longestMs = Math.max(...all.map(({ spanMs }) => spanMs))

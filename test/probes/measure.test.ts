@@ -101,6 +101,8 @@ describe('measure', () => {
     expect(isVoid(25, 30, 20)).toBe(true)
     expect(isVoid(25, 2000, 20)).toBe(false)
     expect(isVoid(400, 2000, 20)).toBe(true)
+    // Servers on other computers do not share the stall.
+    expect([isVoid(400, 2000, 20, true), isVoid(100, 150, 20, true), isVoid(1500, 2000, 20, true)]).toEqual([false, false, true])
   })
 
   it('counts a retry only if it succeeded', () => {

@@ -16,6 +16,7 @@ import { guestScript } from '../../machine/guest-script.js'
 import type { CheckResult } from '../../model/check.js'
 import { balancers, type Cluster, hasVirtualIp } from '../../model/cluster.js'
 import { withLogins } from '../../model/condition.js'
+import { awaitRemoval } from '../../probes/namespace.js'
 import { dnsNodes } from '../../probes/samplers/roles.js'
 import { namespaceOf, newRun } from '../../probes/start-clients.js'
 import { startMeasurement } from '../../probes/start-measurement.js'
@@ -26,6 +27,8 @@ import { measuredCluster } from '../change/measured-cluster.js'
 
 /** A long interval, because checks take processor time that the cluster needs to recover. */
 const claimsEveryMs = 1000
+
+const removalMs = 60_000
 
 const computerFacts = async (lab: boolean): Promise<ComputerFacts> => {
   const system = await readFile('/etc/os-release', 'utf8').catch(() => '')
@@ -81,7 +84,15 @@ export const drillEnvironment = async (session: Session, scope: DrillScope, prob
       return waitForClaims({ ...looking, signal }, { deadlineMs, everyMs: claimsEveryMs, accepts })
     },
     open: (spec, victims, options) => openFault(spec, victims, { ...scope, ...options }),
-    measure: (sink, signal) => startMeasurement(measured, run, sink, signal),
+    measure: async (sink, signal) => {
+      const measurement = await startMeasurement(measured, run, sink, signal)
+      const stop = async (): Promise<void> => {
+        await measurement.stop()
+        if (lab || (await awaitRemoval(measured, namespace, removalMs, signal))) return
+        sink.problem(`Kubernetes has not finished deleting the namespace ${namespace}`)
+      }
+      return { ...measurement, stop }
+    },
     finalSources: (prefix) => [
       ...[...connections.apiServers].map(([machine, client]) => apiServerSource(machine, client, namespace, prefix)),
       ...connections.etcd.map(({ machine, client }) => memberSource(machine, client, registryOf(cluster), namespace, prefix)),

@@ -2,7 +2,6 @@ import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { reasonOf } from '../../base/reason.js'
-import { confirmCluster } from '../../check/run-checks.js'
 import { type DrillResult, runDrill } from '../../drill/drill.js'
 import { requireConfirmation } from '../../drill/guard.js'
 import { type JudgedRun, judgeRun } from '../../drill/judge-run.js'
@@ -22,7 +21,6 @@ import { parseReport } from '../../report/json.js'
 import { type Target, targetOf } from '../access/place.js'
 import { openSession } from '../access/session.js'
 import { findRunning, withSession } from '../access/target.js'
-import { observing } from '../change/claims-work.js'
 import type { Outcome } from '../change/command.js'
 import type { Context } from '../change/context.js'
 import { changing, onHosts, withHostCluster } from '../change/locks.js'
@@ -31,8 +29,7 @@ import { raisePriority } from '../change/raise-priority.js'
 import type { ChangeOptions, ProbeOptions, VerbOptions } from '../options.js'
 import { drillsOf, stateOf } from '../state/state.js'
 import { drillEnvironment } from './drill-environment.js'
-import { rediscover } from './observe.js'
-import { logIn } from './status.js'
+import { surveyForDrill } from './drill-survey.js'
 
 export interface DrillRequest extends ChangeOptions, ProbeOptions {
   select: DrillSelection
@@ -127,30 +124,18 @@ const requireEmpty = async (directory: string): Promise<void> => {
   if (found !== undefined) throw problemError('run-directory-in-use', { directory })
 }
 
-/** A survey would take a machine or a program that is down for one that does not exist. */
-const presenceClaims = ['machines/reachable', 'etcd/members', 'control-plane/ready', 'balancer/running', 'virtual-ip', 'nodes/ready']
-
-/** The owner of an observed cluster may have changed its configuration since the last survey. */
-const withCurrentFindings = async (target: Target, options: VerbOptions): Promise<Target> => {
-  if (!target.cluster.observed) return target
-  const results = await withSession(targetOf(target.cluster, 'hosts'), options, async (session) => {
-    await logIn(session)
-    return confirmCluster({ ...(await observing(session)), only: presenceClaims })
-  })
-  return results.every(({ verdict }) => verdict === 'True') ? rediscover(target, options) : target
-}
-
 /** The faults of a drill for this cluster, without running it. Surveys an observed cluster again, and the next drill uses that survey. */
 export const planFaults = async (
   file: string | undefined,
   select: DrillSelection,
   { emit, signal = new AbortController().signal }: Pick<VerbOptions, 'emit'> & Partial<VerbOptions>,
 ): Promise<{ cluster: Cluster; lab: boolean; plan: DrillPlan }> => {
-  const { cluster, lab } = drillScope(await withCurrentFindings(await findRunning(file, emit), { emit, signal }))
+  const { target, now } = await surveyForDrill(await findRunning(file, emit), { emit, signal })
+  const { cluster, lab } = drillScope(target)
   return {
     cluster,
     lab: lab !== undefined,
-    plan: planDrill(cluster, lab !== undefined, select, (spec) => predictFault(spec, cluster)),
+    plan: planDrill(cluster, lab !== undefined, select, (spec) => predictFault(spec, cluster), {}, now),
   }
 }
 

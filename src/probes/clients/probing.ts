@@ -37,7 +37,7 @@ export class Probing {
   readonly path = new Path()
   readonly #stalls = new Stalls(leastStallMs)
   readonly #schedule = new Schedule(this.#stalls)
-  readonly #buffer = new SampleBuffer(this.#stalls)
+  readonly #buffer: SampleBuffer
   readonly #clients: { close(): void }[] = []
   readonly #heads: ClassHead[] = []
   readonly #rhythms: { rate: keyof Rates; rhythm: Rhythm }[] = []
@@ -54,6 +54,7 @@ export class Probing {
     private readonly say: (line: Line) => void,
   ) {
     const { rates, deadlines } = config
+    this.#buffer = new SampleBuffer(this.#stalls, config.isRemote)
     const patience: Patience = deadlines
     const { totalMs } = deadlines
     const serverOf = ({ addresses }: Target): Server => ({ addresses, context, serverName: config.serverName })

@@ -38,6 +38,8 @@ export interface LoadClientConfig {
   namespace: string
   /** Unique for this drill. The names of all objects start with it. */
   run: string
+  /** The cluster runs on other computers than the clients. */
+  isRemote?: boolean
   rates: Rates
   deadlines: { connectMs: number; totalMs: number; pingIdleMs: number; pingMs: number; staleMs: number }
 }

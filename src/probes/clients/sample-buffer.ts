@@ -21,7 +21,10 @@ export class SampleBuffer {
   /** Requests that were due but not sent, because too many others were running. */
   dropped = 0
 
-  constructor(private readonly stalls: Stalls) {}
+  constructor(
+    private readonly stalls: Stalls,
+    private readonly isRemote = false,
+  ) {}
 
   /** `why` '' = success. `noVerdict`: the test could not run, so its result is unknown. */
   add(entry: {
@@ -39,7 +42,7 @@ export class SampleBuffer {
   /** Returns all samples that ended before the last tick, or all of them if the schedule has stopped. */
   take(): SampleRow[] {
     const rows = this.#entries.map(({ key, intervalMs, dueMs, endMs, why, retry, noVerdict }): SampleRow => {
-      const stalled = isVoid(this.stalls.within(dueMs, endMs), endMs - dueMs, intervalMs)
+      const stalled = isVoid(this.stalls.within(dueMs, endMs), endMs - dueMs, intervalMs, this.isRemote)
       return [key, round(dueMs), round(endMs - dueMs), why, retry, stalled || noVerdict ? 1 : 0]
     })
     this.#entries = []
