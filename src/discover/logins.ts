@@ -5,6 +5,7 @@ import { resolve } from 'node:path'
 import { controlDirOf } from '../machine/control-dir.js'
 import { runProcess } from '../machine/process.js'
 import type { SshMachine } from '../machine/ssh.js'
+import { connectionError, sshFailed } from '../machine/ssh-errors.js'
 import { sshMachineOf } from '../machine/ssh-fleet.js'
 import { settingIn } from '../machine/ssh-login.js'
 import type { MachineSpec, SshAccess } from '../model/cluster.js'
@@ -114,6 +115,18 @@ export class Logins {
     const isItsName = host === destination && resolved === address
     if (isItsName || virtual.includes(host) || virtual.includes(resolved)) return { address, hostName: destination, ssh }
     return { address, ssh: { ...ssh, address: destination } }
+  }
+
+  /** Throws the problem of the first jump host. For a shared connection, ssh discards what its proxy prints. */
+  async requireJumpHost({ ssh: { jump = '', identityFile, knownHostsFile } = {} }: Way): Promise<void> {
+    const hop = parseLogin(jump.split(',')[0] ?? '')
+    if (!hop) return
+    const { address, ...login } = hop
+    const machine = this.machine({ address, ssh: { ...login, ...(knownHostsFile ? { knownHostsFile } : {}) } })
+    const argv = machine.argv(['-o', 'ControlPath=none', ...(identityFile ? ['-i', identityFile] : [])])
+    const { exit, stderr } = await runProcess([...argv, 'true'], { allowFailure: true, timeoutMs: 30_000 })
+    // A jump host may refuse commands.
+    if (exit === sshFailed && /host key|denied|^ssh: /im.test(stderr)) throw connectionError(await machine.login(), stderr, 'true', false)
   }
 
   async close(): Promise<void> {

@@ -1,17 +1,17 @@
 import { mapFewAtOnce } from '../base/few-at-once.js'
 import { reasonOf } from '../base/reason.js'
 import { hostAndPort } from '../client/kubeconfig.js'
-import { vrrpInstancesOf } from '../doctor/keepalived/instances.js'
 import { instanceOn } from '../doctor/live/balancers.js'
-import { type Known, nodeAddressOf } from '../doctor/live/topology.js'
+import type { Known } from '../doctor/live/topology.js'
 import { dialHosts } from '../machine/dial.js'
 import type { MachineSpec } from '../model/cluster.js'
 import { describe } from '../model/codes.js'
 import { ProblemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
-import { hasAddress, programOf, type Survey, type UnreachedHost } from '../model/survey.js'
+import { hasAddress, type Survey, type UnreachedHost } from '../model/survey.js'
 import { kubeconfigsOn } from './credentials.js'
 import { endpointOf } from './endpoint.js'
+import { identityOf, virtualIpsIn } from './identity.js'
 import { holderOf, type Lead, leadsOf } from './leads.js'
 import { type CommonLogin, destinationOf, Logins, type Way, wayToNamed } from './logins.js'
 import { type Live, surveyHost } from './survey-host.js'
@@ -99,32 +99,13 @@ class Search {
 
   /** Gives each host the name of its node, its address in the cluster, and its lasting login. */
   async #identify(): Promise<void> {
-    const { api, endpoint } = this.#known
-    const virtual = this.#hosts.flatMap(({ files }) => vrrpInstancesOf(files).flatMap(({ addresses }) => addresses))
-    const moves = (host: Live, address: string): boolean =>
-      virtual.includes(address) || (address === endpoint?.address && programOf(host, 'kube-vip') !== undefined)
+    const known = this.#known
+    const virtual = virtualIpsIn(known)
     await mapFewAtOnce([...this.#ways], loginsAtOnce, async ([host, way]) => {
-      const { live } = host
-      const isOwn = (address: string | undefined): address is string =>
-        address !== undefined && hasAddress(host, address) && !moves(host, address)
-      const nodeName = programOf(host, 'kubelet')?.flags['hostname-override'] ?? live.hostname
-      const node =
-        api?.nodes?.find((one) => one.metadata.name === nodeName.toLowerCase()) ?? api?.nodes?.find((one) => isOwn(nodeAddressOf(one)))
-      const beside = Object.values(live.addresses).find((list) => list.some((one) => one.startsWith(`${live.address}/`))) ?? []
-      const candidates = [
-        programOf(host, 'kube-apiserver')?.flags['advertise-address'],
-        node && nodeAddressOf(node),
-        hostAndPort(
-          programOf(host, 'etcd')
-            ?.flags['advertise-client-urls']?.split(',')
-            .find((url) => !url.includes('//127.')),
-        )?.host,
-        live.address,
-        ...beside.map((one) => one.replace(/\/.*/, '')),
-      ]
-      host.name = node?.metadata.name ?? nodeName.toLowerCase()
-      const { address, ...login } = await this.logins.settle(way, candidates.find(isOwn) ?? live.address, virtual)
-      Object.assign(live, { address, login })
+      const own = identityOf(host, known, virtual)
+      const { address, ...login } = await this.logins.settle(way, own.address, virtual)
+      host.name = own.name
+      Object.assign(host.live, { address, login })
     })
   }
 
@@ -168,7 +149,11 @@ class Search {
       ...earlier.map(({ address, hostName, ssh = {} }): Way => ({ address, ssh, ...(hostName ? { hostName } : {}) })),
     ]
     const first = await mapFewAtOnce(ways, loginsAtOnce, (way) => this.#visit([way], destinationOf(way)))
-    if (this.#ways.size === 0) throw this.#failed.get(ways[0]?.address ?? '')?.error
+    if (this.#ways.size === 0) {
+      const [way = { address: '' }] = ways
+      await this.logins.requireJumpHost(way)
+      throw this.#failed.get(way.address)?.error
+    }
     // The first host lends its login to the others.
     for (const host of first.flatMap((one) => one ?? [])) {
       const way = this.#ways.get(host) as Way

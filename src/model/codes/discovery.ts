@@ -64,8 +64,8 @@ right to list nodes are sufficient; with fewer rights, it says what it has not e
     title: 'Unknown SSH host key',
     message: 'the SSH host key of {unknown} is not in known_hosts',
     remedy: 'verify and accept it once: ssh -J {jump} -p {port} {user}@{address} true',
-    explain: `quorate accepts no unknown host key, neither of a machine nor of the jump host before it. Log in once by hand, compare
-the fingerprints, and answer yes.`,
+    explain: `quorate accepts no unknown host key, also behind a jump host. Log in once by hand, compare the fingerprint with that
+of the machine, and answer yes.`,
     exit: 5,
   },
 } satisfies CodeEntries
