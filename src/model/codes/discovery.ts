@@ -5,7 +5,7 @@ export const discoveryCodes = {
   'cluster-only-observed': {
     title: 'The cluster is only observed',
     message: 'quorate only observes {cluster}, so this command does not work on it',
-    remedy: 'let quorate take it over: quorate adopt {host}. If you mean another cluster: quorate adopt --forget {cluster}',
+    remedy: 'take it over: quorate adopt {host}; if you mean another cluster, forget this one: quorate adopt --forget {cluster}',
     explain: `quorate adopt --observe stored this cluster. quorate did not build it and has no cluster file for it. These commands work
 on it: status, check, backup, drill, heal, kubectl and ssh.`,
     exit: 1,
