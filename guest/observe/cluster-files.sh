@@ -14,7 +14,9 @@ named_by_flags() {
   done
 }
 
-list=$({ printf '%s\n' "$paths"; named_by_flags; } | while IFS= read -r path; do [ ! -e "$path" ] || echo "${path#/}"; done | sort -u)
+without_contained() { LC_ALL=C sort -u | awk '{ for (folder in kept) if (index($0, folder "/") == 1) next; kept[$0]; print }'; }
+
+list=$({ printf '%s\n' "$paths"; named_by_flags; } | while IFS= read -r path; do [ ! -e "$path" ] || echo "${path#/}"; done | without_contained)
 # kubeadm keeps copies of the data of etcd in its folder tmp. Status 1 of tar: a file changed while it was read.
 {
   printf '%s\n' "$list" | tar -C / --create --gzip --dereference --ignore-failed-read --verbatim-files-from --exclude=etc/kubernetes/tmp \
