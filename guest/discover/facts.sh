@@ -34,8 +34,13 @@ for pid in $(grep -lsxE "$programs" /proc/[0-9]*/comm | cut -d/ -f3); do
     "$(base64 -w0 "$at/cmdline")" "$(grep -z '^ETCD_' "$at/environ" | grep -zviE '^[^=]*password' | base64 -w0)"
 done 2>/dev/null
 
+# The property UnitFileState is outdated after `systemctl enable --no-reload`, so is-enabled is asked.
 # shellcheck disable=SC2086
-timeout 10 systemctl show -p Id,LoadState,ActiveState,UnitFileState,MainPID,FragmentPath,DropInPaths,EnvironmentFiles,ExecStart -- $units 2>/dev/null | lines unit
+timeout 10 systemctl show -p Id,LoadState,ActiveState,MainPID,FragmentPath,DropInPaths,EnvironmentFiles,ExecStart -- $units 2>/dev/null |
+  while read -r line; do
+    printf '%s\n' "$line"
+    case $line in Id=*) echo "UnitFileState=$(timeout 5 systemctl is-enabled -- "${line#Id=}" 2>/dev/null </dev/null)" ;; esac
+  done | lines unit
 
 # Only programs in root's own path are started, never the file of a process that was found.
 version() { ! command -v "$1" >/dev/null || timeout 10 "$@" 2>&1 </dev/null | head -n 1 | lines "version$tab$1"; }
