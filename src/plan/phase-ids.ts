@@ -63,6 +63,7 @@ export const phaseIds = [
   'takeover/backup',
   'takeover/balancers',
   'takeover/files',
+  'takeover/names',
   'takeover/proxy-rules',
   'worker/start',
 ] as const

@@ -10,9 +10,11 @@ export interface TakeoverNeeds {
   changesProxyMode: boolean
   /** An API server that listens on all addresses must release the port for a load balancer beside it. */
   releasesPort: boolean
+  /** The running control planes, if the endpoint moves away from one of them. */
+  renamed?: readonly string[]
 }
 
-export const takeoverStage = ({ machines, changesProxyMode }: TakeoverNeeds): Stage => {
+export const takeoverStage = ({ machines, changesProxyMode, renamed = [] }: TakeoverNeeds): Stage => {
   const isOpen = (): boolean => machines.length > 0
   return {
     id: 'takeover',
@@ -24,6 +26,12 @@ export const takeoverStage = ({ machines, changesProxyMode }: TakeoverNeeds): St
         'the previous configuration is set aside',
         (cluster) => cluster.machines.filter(({ name }) => machines.includes(name)),
         [all('takeover/backup'), same('machines/reach')],
+      ),
+      phase(
+        'takeover/names',
+        'the certificate of the API server is valid for the new endpoint',
+        (cluster) => cluster.machines.filter(({ name }) => renamed.includes(name)),
+        [same('takeover/files'), same('machines/reach')],
       ),
       // First, because quorate's load balancers notice an API server that is about to stop.
       phase('takeover/balancers', 'the load balancers run the configuration of quorate', 'cluster', [all('machines/upload')], {
@@ -41,6 +49,7 @@ export const takeoverStage = ({ machines, changesProxyMode }: TakeoverNeeds): St
 export const withTakeover = (stages: readonly Stage[], needs: TakeoverNeeds): Stage[] => {
   const waitsFor: Partial<Record<PhaseId, Need[]>> = {
     'machines/renew': [all('takeover/backup'), same('takeover/files')],
+    'machines/upload': [all('takeover/names')],
     'nodes/drain': [all('takeover/balancers')],
     'machines/install': [all('takeover/balancers')],
     'balancer/peers': [all('takeover/balancers')],
@@ -52,5 +61,5 @@ export const withTakeover = (stages: readonly Stage[], needs: TakeoverNeeds): St
     phases: stage.phases.map((one) => ({ ...one, needs: [...one.needs, ...(waitsFor[one.id] ?? [])] })),
   }))
   const stage = takeoverStage(needs)
-  return needs.machines.length > 0 || needs.changesProxyMode ? [stage, ...waiting] : waiting
+  return needs.machines.length > 0 || needs.changesProxyMode || needs.renamed?.length ? [stage, ...waiting] : waiting
 }

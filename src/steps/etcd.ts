@@ -40,7 +40,9 @@ const memberSpec = (ctx: StepContext, machine: string): MachineSpec => {
 const foreignData = async (ctx: StepContext, machine: string): Promise<Problem | undefined> => {
   const others = ctx.etcd.filter((one) => one.machine !== machine)
   // If there is only one member, its own response would prove nothing.
-  const served = (await ctx.inService()) && (await agreedMembers(others.length > 0 ? { ...ctx, etcd: others } : ctx))
+  // But an adopted one has served the cluster, and the others may be new machines.
+  const isAlone = others.length === 0 || (ctx.adopted?.machines.has(machine) && !others.some((one) => ctx.adopted?.machines.has(one.machine)))
+  const served = (await ctx.inService()) && (await agreedMembers(isAlone ? ctx : { ...ctx, etcd: others }))
   const expected = served ? (await served.client.status()).clusterId : await firstClusterId(ctx, machine)
   const found = await clusterIdOfData(ctx.fleet.machine(machine))
   if (found === expected) return undefined

@@ -45,3 +45,10 @@ it('starts a new load balancer only when the API server beside it has released t
 it('adds no step and no dependency to any other cluster', () => {
   expect(expand(adopted, withTakeover(bootstrap, nothing))).toEqual(expand(adopted, bootstrap))
 })
+
+it('gives a running API server its new names before any load balancer leads to it', () => {
+  const slots = ordered(adopted, { renamed: ['cp-1'] })
+  const starts = slots.filter(({ phase }) => phase === 'balancer/start')
+  expect(starts).not.toEqual([])
+  for (const { id } of starts) expect(before(slots, id), id).toContain('takeover/names/cp-1')
+})

@@ -1,4 +1,4 @@
-import { type Cluster, sameMachine } from '../../../model/cluster.js'
+import { type Cluster, controlPlanes, sameMachine } from '../../../model/cluster.js'
 import { hasKubeProxy } from '../../../model/node.js'
 import { withTakeover } from '../../../plan/takeover-phases.js'
 import { isColocated } from '../../../render/endpoint.js'
@@ -6,6 +6,7 @@ import { listensEverywhere } from '../../../render/kept.js'
 import { takeOverBalancers } from '../../../steps/balancer-takeover.js'
 import type { Adopted } from '../../../steps/context.js'
 import type { StepWork } from '../../../steps/step.js'
+import { serveNewNames } from '../../../steps/takeover/api-names.js'
 import { withKubernetesService } from '../../../steps/takeover/kubernetes-service.js'
 import { setOwnersFilesAside } from '../../../steps/takeover/owners-files.js'
 import { removeFormerProxyRules } from '../../../steps/takeover/proxy-rules.js'
@@ -14,6 +15,7 @@ import type { Session } from '../../access/session.js'
 import type { Tree } from '../../change/engine.js'
 import { possibleFiles } from '../../state/applied.js'
 import { keepTakeover, readTakeover, type Takeover } from '../../state/takeover.js'
+import { formerEntry } from '../pinned-clients.js'
 import { backupWork } from './backup.js'
 
 /** A machine with another address is another host, which the owner never had. */
@@ -46,6 +48,7 @@ export const takeoverTree = async (session: Session, tree: Tree): Promise<Tree> 
   const needs = {
     machines: [...(ctx.adopted?.machines.keys() ?? [])],
     changesProxyMode: hasKubeProxy(cluster) && !cluster.keep?.kubeProxy && files.some(({ keep }) => keep?.kubeProxy),
+    renamed: ctx.adopted && files[0] && formerEntry(files[0], cluster) ? controlPlanes(files[0]).map(({ name }) => name) : [],
     releasesPort: files.some((running) => releasesPort(running, cluster)),
   }
   return {
@@ -55,6 +58,7 @@ export const takeoverTree = async (session: Session, tree: Tree): Promise<Tree> 
       'control-plane/start': withKubernetesService(stepWork['control-plane/start'] as StepWork, connections?.apiServers ?? new Map()),
       ...tree.work,
       'takeover/backup': backupWork(session),
+      'takeover/names': serveNewNames,
       'takeover/files': setOwnersFilesAside,
       'takeover/balancers': takeOverBalancers,
       'takeover/proxy-rules': removeFormerProxyRules,
