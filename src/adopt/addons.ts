@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Mapping } from '../base/merge.js'
+import { parseCidr } from '../base/ipv4.js'
+import { type Mapping, mergeDeeply } from '../base/merge.js'
 import { ownedByKubeProxy } from '../config/owned-fields.js'
 import type { SurveyedObject } from '../model/survey.js'
 import { dnsServiceIp } from '../render/subnet.js'
@@ -46,7 +47,12 @@ export const kubeProxySettings = (draft: Draft, { podSubnet }: Network): { kubeP
       next: 'kubeadm init phase addon kube-proxy writes it again',
     })
   const { mode, clusterCIDR, ...rest } = given ?? {}
-  if (clusterCIDR !== podSubnet) draft.notes.push(`kube-proxy gets clusterCIDR ${podSubnet}, instead of ${clusterCIDR || 'none'}.`)
+  if (!clusterCIDR) draft.notes.push(`kube-proxy gets clusterCIDR ${podSubnet}, instead of none.`)
+  else if (!isDeepStrictEqual(parseCidr(String(clusterCIDR)), parseCidr(podSubnet)))
+    draft.obstacles.push({
+      what: `kube-proxy has clusterCIDR ${clusterCIDR}, and the cluster the pod subnet ${podSubnet}. Pods outside it would lose their source address`,
+      next: 'give kube-proxy and kube-controller-manager the subnet that the pods use',
+    })
   const config = withoutDefaults(
     rest,
     (path, value) =>
@@ -61,10 +67,23 @@ export const kubeProxySettings = (draft: Draft, { podSubnet }: Network): { kubeP
       ),
   )
   const keep = { mode: mode || 'iptables', image: daemonSet.spec.template.spec.containers[0].image }
-  return { kubeProxy: compact({ config }), ...(mode === 'nftables' ? {} : { keep }) }
+  // With quorate's default, a large node would have a smaller connection table after its next boot.
+  const table = (config.conntrack as Mapping | undefined)?.maxPerCore === 0 ? {} : { conntrack: { maxPerCore: 32_768, min: 131_072 } }
+  return { kubeProxy: compact({ config: mergeDeeply(table, config) }), ...(mode === 'nftables' ? {} : { keep }) }
 }
 
 const usualResources = { limits: { memory: '170Mi' }, requests: { cpu: '100m', memory: '70Mi' } }
+
+/** Why quorate's objects for CoreDNS would do harm. `image`: that of a Corefile which may need further plugins. */
+const reasonToLeave = ({ survey: { api } }: Draft, { spec }: SurveyedObject, image: string | undefined): string | undefined => {
+  const { items } = spec.template.spec.volumes?.find(({ name }: { name: string }) => name === 'config-volume')?.configMap ?? {}
+  if (!isDeepStrictEqual(items, [{ key: 'Corefile', path: 'Corefile' }])) return 'its pods get further files than the Corefile'
+  if (image && !/\/coredns:v?\d+\.\d+\.\d+(@|$)/.test(image)) return `its image ${image} may have further plugins`
+  const budget = api?.disruptionBudgets?.find(
+    (one) => one.metadata.name !== 'coredns' && one.spec?.selector?.matchLabels?.['k8s-app'] === 'kube-dns',
+  )
+  return budget && `it has the PodDisruptionBudget ${budget.metadata.name}, and a pod with a second one cannot be evicted`
+}
 
 /** `spec.dns`. `keepsCorefile` if its fields cannot express the Corefile. */
 export const dnsSettings = (draft: Draft, { serviceSubnet, dnsDomain }: Network): { dns: Mapping; keepsCorefile: boolean } => {
@@ -75,6 +94,13 @@ export const dnsSettings = (draft: Draft, { serviceSubnet, dnsDomain }: Network)
     draft.notes.push("The cluster DNS is not kubeadm's CoreDNS, so it stays yours.")
     return { dns: { enabled: false }, keepsCorefile: false }
   }
+  const { resources, image } = deployment.spec.template.spec.containers[0]
+  const corefile = corefileSettings(api?.configMaps.coredns?.Corefile ?? '', dnsDomain)
+  const obstacle = reasonToLeave(draft, deployment, corefile ? undefined : image)
+  if (obstacle) {
+    draft.notes.push(`CoreDNS stays yours, because ${obstacle}.`)
+    return { dns: { enabled: false }, keepsCorefile: false }
+  }
   requireUsual(draft, 'Deployment coredns', deployment, {
     args: ['-conf', '/etc/coredns/Corefile'],
     nodeSelector,
@@ -83,8 +109,6 @@ export const dnsSettings = (draft: Draft, { serviceSubnet, dnsDomain }: Network)
       { key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' },
     ],
   })
-  const { resources } = deployment.spec.template.spec.containers[0]
-  const corefile = corefileSettings(api?.configMaps.coredns?.Corefile ?? '', dnsDomain)
   return {
     dns: {
       replicas: Math.max(2, deployment.spec.replicas ?? 0),

@@ -1,10 +1,12 @@
 import type { Mapping } from '../base/merge.js'
+import { defaults } from '../config/defaults.js'
 import { machinesOf } from '../discover/machines.js'
 import type { MachineSpec, Role } from '../model/cluster.js'
 import type { Survey } from '../model/survey.js'
 import { dnsSettings, kubeProxySettings } from './addons.js'
+import { podsBypassBalancer } from './api-access.js'
 import { controlPlaneOf } from './control-plane.js'
-import { commonOf, compact, type Draft, type Folders, type Host, type Obstacle, type SideFile } from './draft.js'
+import { commonOf, compact, type Draft, type Folders, type Host, hostsWith, type Obstacle, type SideFile } from './draft.js'
 import { entryOf } from './endpoint.js'
 import { fileText } from './file-text.js'
 import { checkFoundation } from './foundation.js'
@@ -48,6 +50,9 @@ export const describeCluster = (survey: Survey, { name, folders, keepBalancers =
   const { kubeProxy, keep: keptProxy } = kubeProxySettings(draft, network)
   const { dns, keepsCorefile } = dnsSettings(draft, network)
   noteRuntimeSettings(draft)
+  const bypasses = podsBypassBalancer(draft, entry)
+  // An upgrade ends `keep` of the machines, but clients still use the further addresses.
+  const allListenEverywhere = listensEverywhere.length === hostsWith(draft, 'control-plane').length
 
   const kubelets = new Map(draft.hosts.filter(isNode).map((host) => [host, kubeletSettings(draft, host, network)]))
   const all = [...kubelets.values()]
@@ -77,7 +82,7 @@ export const describeCluster = (survey: Survey, { name, folders, keepBalancers =
       ...node,
       ssh: { ...without({ ...host.machine.ssh }, ssh), ...compact({ address: host.machine.ssh?.address }) },
       kubelet: compact({ config: without(own?.config, kubelet.config), extraArgs: without(own?.extraArgs, kubelet.extraArgs) }),
-      keep: own && { ...own.keep, ...(listensEverywhere.includes(host.name) ? { apiOnAllAddresses: true } : {}) },
+      keep: own && { ...own.keep, ...(!allListenEverywhere && listensEverywhere.includes(host.name) ? { apiOnAllAddresses: true } : {}) },
     })
     return [{ name: host.name, address: host.machine.hostName ?? host.machine.address, roles, ...fields } as MachineSpec]
   })
@@ -93,6 +98,7 @@ export const describeCluster = (survey: Survey, { name, folders, keepBalancers =
     ...compact({
       kubernetesVersion,
       ...entry,
+      timing: defaults.timing,
       network: compact({ ...network, ...subnets, nodePortRange, plugin: 'none' }),
       etcd,
       controlPlane,
@@ -104,6 +110,8 @@ export const describeCluster = (survey: Survey, { name, folders, keepBalancers =
         kubeProxy: keptProxy,
         etcdImage,
         overlappingSubnets: overlapping ? true : undefined,
+        apiOnAllAddresses: allListenEverywhere || undefined,
+        podsBypassBalancer: bypasses || undefined,
         corefile: keepsCorefile || undefined,
       }),
     }),

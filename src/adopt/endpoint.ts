@@ -74,10 +74,18 @@ export const entryOf = (draft: Draft, network: Network, keepsBalancers: boolean)
     port,
     extraNames: extraNamesOf(draft, network),
   }) as Entry['endpoint']
+  const addresses = new Set(draft.hosts.flatMap(({ live }) => live.resolved[host] ?? []))
+  if (addresses.size > 1) {
+    draft.notes.push(`${host} has several addresses, so it stays yours, and each node gets a proxy of its own to the API servers.`)
+    const { address: _, ...named } = endpoint
+    return { endpoint: named, balancer: 'external' }
+  }
   // Nodes get their own proxies, which need no further address.
   if (port === 6443 && hostsWith(draft, 'control-plane').some(({ machine }) => machine.address === address))
     return { endpoint, balancer: 'node-local' }
   const own = keepsBalancers ? undefined : ownBalancers(draft, hostsWith(draft, 'balancer'))
   if (!own) draft.notes.push(`The load balancer at ${host} stays yours: quorate does not configure it, also when control planes change.`)
+  if (!own && endpoint.name)
+    draft.notes.push(`Nodes will use ${address}, instead of ${host}. If that address can change, remove endpoint.address.`)
   return { endpoint, ...(own ?? { balancer: 'external' }) }
 }

@@ -105,6 +105,9 @@ export const kubeletSettings = (draft: Draft, host: Host, network: Network): Kub
     config: {
       // quorate's defaults would add thresholds that evict running pods, or contradict the owner's setting.
       ...(config.evictionHard ? { mergeDefaultEvictionSettings: false } : {}),
+      ...(Object.keys(config).some((field) => field.startsWith('shutdownGracePeriod'))
+        ? { shutdownGracePeriod: '0s', shutdownGracePeriodCriticalPods: '0s' }
+        : {}),
       ...(config.serializeImagePulls === true ? { maxParallelImagePulls: 1 } : {}),
       ...config,
     },

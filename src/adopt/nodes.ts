@@ -19,7 +19,7 @@ export const nodeSettings = ({ survey }: Draft, host: Host): Pick<MachineSpec, '
     labels: Object.fromEntries(Object.entries(labels).filter(([key]) => !writtenByPrograms.test(key))),
     taints: taints.filter(({ key }) => !writtenByPrograms.test(key)).map(taintText),
   }) as Pick<MachineSpec, 'zone' | 'labels' | 'taints'> | undefined
-  return { ...own, takesPods: !taints.some(({ key }) => key === controlPlane) }
+  return { ...own, takesPods: !taints.some(({ key, effect }) => key === controlPlane && effect !== 'PreferNoSchedule') }
 }
 
 /** containerd keeps its configuration. New machines get quorate's, which has none of this. */

@@ -71,16 +71,19 @@ export const surveyApi = async (
     const slice = get('/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes').catch(async () =>
       asSlice(await get('/api/v1/namespaces/default/endpoints/kubernetes')),
     )
-    const [nodes, pods, daemonSets, deployments, services, kubernetes, apiServers, ...maps] = await Promise.all([
-      attempt('nodes', list('/api/v1/nodes')),
-      attempt('pods of kube-system', list(`/api/v1/${system}/pods`)),
-      attempt('DaemonSets', list('/apis/apps/v1/daemonsets')),
-      attempt('Deployments of kube-system', list(`/apis/apps/v1/${system}/deployments`)),
-      attempt('Services of kube-system', list(`/api/v1/${system}/services`)),
-      attempt('the Service kubernetes', get('/api/v1/namespaces/default/services/kubernetes').then(plain)),
-      attempt('the addresses of the API servers', slice.then(addressesIn)),
-      ...configMapPaths.map((path) => attempt(`the ConfigMap ${path.split('/').at(-1)}`, get(`/api/v1/${path}`))),
-    ])
+    const [nodes, pods, daemonSets, deployments, services, networkPolicies, disruptionBudgets, kubernetes, apiServers, ...maps] =
+      await Promise.all([
+        attempt('nodes', list('/api/v1/nodes')),
+        attempt('pods of kube-system', list(`/api/v1/${system}/pods`)),
+        attempt('DaemonSets', list('/apis/apps/v1/daemonsets')),
+        attempt('Deployments of kube-system', list(`/apis/apps/v1/${system}/deployments`)),
+        attempt('Services of kube-system', list(`/api/v1/${system}/services`)),
+        attempt('NetworkPolicies', list('/apis/networking.k8s.io/v1/networkpolicies')),
+        attempt('PodDisruptionBudgets of kube-system', list(`/apis/policy/v1/${system}/poddisruptionbudgets`)),
+        attempt('the Service kubernetes', get('/api/v1/namespaces/default/services/kubernetes').then(plain)),
+        attempt('the addresses of the API servers', slice.then(addressesIn)),
+        ...configMapPaths.map((path) => attempt(`the ConfigMap ${path.split('/').at(-1)}`, get(`/api/v1/${path}`))),
+      ])
     const found = {
       certificate,
       nodes,
@@ -88,6 +91,8 @@ export const surveyApi = async (
       daemonSets,
       deployments,
       services: services && [...services, ...(kubernetes ? [kubernetes] : [])],
+      networkPolicies,
+      disruptionBudgets,
       apiServers,
     }
     // Bootstrap tokens sign cluster-info, and the names of the signatures contain their ids.

@@ -214,7 +214,8 @@ export const nodeLocalAddress = '192.0.2.1'
  * Whether pods reach the API through the balancer. Otherwise they use the addresses that each API server publishes itself. The address of a
  * dead API server remains there until its lease of 15 s expires.
  */
-export const podsUseBalancer = (cluster: Cluster): boolean => cluster.hosted !== undefined || controlPlanes(cluster).length > 1
+export const podsUseBalancer = (cluster: Cluster): boolean =>
+  cluster.hosted !== undefined || (controlPlanes(cluster).length > 1 && !cluster.keep?.podsBypassBalancer)
 
 /** Number of pods for each component of a hosted control plane. At most the number of nodes, because each pod needs its own node. */
 export const hostedReplicas = ({ host, replicas }: Hosted): number => Math.min(replicas, nodes(host).length)

@@ -142,6 +142,10 @@ export interface SurveyedApi {
   deployments?: SurveyedObject[]
   /** Those in kube-system, and default/kubernetes. */
   services?: SurveyedObject[]
+  /** In all namespaces. */
+  networkPolicies?: SurveyedObject[]
+  /** In kube-system. */
+  disruptionBudgets?: SurveyedObject[]
   /** The addresses behind the Service default/kubernetes, as ADDRESS:PORT. */
   apiServers?: string[]
   /** `data` by name, of those that exist: kubeadm-config, kubelet-config, kube-proxy, coredns, cilium-config, cluster-info. */

@@ -1,4 +1,5 @@
 import { type Cluster, type MachineSpec, workers } from '../model/cluster.js'
+import { keptMachines } from '../model/kept.js'
 import { inOrder, type Slot } from './expand.js'
 import { gateOf, type Rollout } from './phases.js'
 
@@ -35,9 +36,11 @@ export interface RolloutBatch {
 
 /**
  * The largest number of workers that change at once: a third. During an upgrade or a reboot, their pods need space on the others. Without
- * this limit, the workers of a cluster without zones would all be cordoned together.
+ * this limit, the workers of a cluster without zones would all be cordoned together. The kubelet of an adopted node restarts without a
+ * drain, and its pods can be not ready for a moment.
  */
-const largestBatch = (cluster: Cluster): number => Math.max(1, Math.floor(workers(cluster).length / 3))
+const largestBatch = (cluster: Cluster): number =>
+  keptMachines(cluster).length > 0 ? 1 : Math.max(1, Math.floor(workers(cluster).length / 3))
 
 const hasApiServer = ({ roles }: MachineSpec): boolean => roles.includes('control-plane')
 

@@ -119,7 +119,7 @@ const container = {
  * it uses the Service.
  */
 const environment = (cluster: Cluster): object[] =>
-  cluster.balancer === 'node-local' && !cluster.hosted
+  (cluster.balancer === 'node-local' || cluster.keep?.podsBypassBalancer) && !cluster.hosted
     ? []
     : [
         { name: 'KUBERNETES_SERVICE_HOST', value: cluster.endpoint.address },

@@ -12,13 +12,16 @@ export const keptKubelet = (_: Cluster, { keep }: MachineSpec): KubeletPart =>
           serverTLSBootstrap: keep.serverTLSBootstrap ?? false,
           tlsCertFile: '',
           tlsPrivateKeyFile: '',
+          // Otherwise, a reboot would end the pods of applications after 20 s, and leave them failed.
+          shutdownGracePeriod: '0s',
+          shutdownGracePeriodCriticalPods: '0s',
         },
       }
     : {}
 
 /** Whether the API server of a machine listens on all its addresses. A proxy beside it cannot have the same port then. */
 export const listensEverywhere = (cluster: Cluster, machine: MachineSpec): boolean =>
-  machine.keep?.apiOnAllAddresses === true &&
+  [cluster, machine].some(({ keep }) => keep?.apiOnAllAddresses) &&
   !(isColocated(cluster, machine) && entriesOf(cluster).some(({ port }) => port === apiServerPort))
 
 const { compare } = new Intl.Collator('en', { numeric: true })

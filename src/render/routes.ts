@@ -2,7 +2,7 @@ import { type Cluster, entriesOf, type MachineSpec, nodes } from '../model/clust
 import { guestFile } from '../package.js'
 import { gossipPort } from './addons/metallb.js'
 import { apiServerPort, entryOnNodes } from './endpoint.js'
-import { firewallScript, morePorts } from './firewall-ports.js'
+import { firewallPortsOn, firewallScript, morePorts } from './firewall-ports.js'
 import { libexec, type ManagedFile } from './managed-file.js'
 
 export const networkUnit = 'quorate-network.service'
@@ -81,7 +81,10 @@ const renderSettings = (cluster: Cluster, machine: MachineSpec, routed: boolean)
     MACHINES: peers.map((m) => m.address).join(','),
     PORTS: sharedPorts(cluster).join(','),
     ...morePorts(cluster, machine),
-    ...(isNode(machine) ? { PODS: cluster.network.podSubnet } : {}),
+    // The firewall of an adopted node has its owner's rules for pods, which may forbid some traffic.
+    ...(isNode(machine) && (!machine.keep || entry || firewallPortsOn(cluster, machine).length > 0)
+      ? { PODS: cluster.network.podSubnet }
+      : {}),
     ...(isNode(machine) && !routed ? pluginTraffic : {}),
     ...(entry ? { API_ADDRESS: entry.address } : {}),
     ...(routed ? { POD_SUBNET: cluster.network.podSubnet } : {}),

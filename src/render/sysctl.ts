@@ -9,7 +9,7 @@ export const renderSysctl = (cluster: Cluster, machine: MachineSpec): string => 
   const lines = [
     '# Written by quorate.',
     ...(isNode ? ['# Forward packets to pods.', 'net.ipv4.ip_forward = 1'] : []),
-    ...(isNode && cluster.network.plugin.kind !== 'routed'
+    ...(isNode && !machine.keep && cluster.network.plugin.kind !== 'routed'
       ? [
           '# Apply the rules of Services to pods on a bridge, which other network plugins can use.',
           'net.bridge.bridge-nf-call-iptables = 1',

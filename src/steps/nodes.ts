@@ -9,7 +9,7 @@ import { type MachineSpec, nodes } from '../model/cluster.js'
 import { taintText } from '../model/node.js'
 import type { Difference, Loss } from '../model/plan.js'
 import { ProblemError } from '../model/problem.js'
-import { taintsOf } from '../render/kubeadm.js'
+import { controlPlaneTaint, taintsOf } from '../render/kubeadm.js'
 import { askApi, requireApi } from './ask-api.js'
 import type { StepContext } from './context.js'
 import { diffLines, effectsOf } from './edits/compare.js'
@@ -23,10 +23,15 @@ import { taintsAnnotation, wantedTaints } from './node-taints.js'
 import { rebootReason } from './reboot.js'
 import type { StepWork } from './step.js'
 
+const excludedLabel = 'node.kubernetes.io/exclude-from-external-load-balancers'
+
 /** `have` is the node as it is now. A declaration replaces the whole list of taints, so it includes those of users and of Kubernetes. */
 const nodeOf = ({ cluster }: StepContext, machine: MachineSpec, ofPlugin: Record<string, string>, have?: Node): Node => {
   const isControlPlane = machine.roles.includes('control-plane')
   const own = taintsOf(cluster, machine)
+  // The owner of an adopted cluster may have removed the label, so that a control plane announces addresses.
+  const announces =
+    own.length === 0 || (cluster.keep && have?.metadata.labels?.[controlPlaneTaint.key] === '' && !(excludedLabel in have.metadata.labels))
   const { taints, added } = wantedTaints(cluster, machine, have)
   const annotations = { ...ofPlugin, ...(added ? { [taintsAnnotation]: added } : {}) }
   return {
@@ -43,7 +48,7 @@ const nodeOf = ({ cluster }: StepContext, machine: MachineSpec, ofPlugin: Record
           ? {
               'node-role.kubernetes.io/control-plane': '',
               // MetalLB respects this label, too. If pods run on control planes, these must also announce addresses.
-              ...(own.length > 0 ? { 'node.kubernetes.io/exclude-from-external-load-balancers': '' } : {}),
+              ...(announces ? {} : { [excludedLabel]: '' }),
             }
           : {}),
         ...(machine.zone ? { 'topology.kubernetes.io/zone': machine.zone } : {}),

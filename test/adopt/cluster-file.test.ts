@@ -33,6 +33,7 @@ const adopted = (survey: Survey, wishes = {}) => {
 }
 
 const refusals = (survey: Survey): string[] => described(survey).obstacles.map(({ machine = '-', what }) => `${machine}: ${what}`)
+const conntrack = { maxPerCore: 32_768, min: 131_072 }
 const keep = { kubelet: '/usr/bin/kubelet', cgroupDriver: 'systemd' }
 
 describe('the cluster file for a cluster of kubeadm', () => {
@@ -42,6 +43,7 @@ describe('the cluster file for a cluster of kubeadm', () => {
       kubernetesVersion: 'v1.34.3',
       endpoint: { address: '10.99.0.21', port: 6443 },
       balancer: 'node-local',
+      timing: 'fast',
       network: {
         podSubnet: '10.244.0.0/16',
         serviceSubnet: '10.96.0.0/12',
@@ -50,10 +52,15 @@ describe('the cluster file for a cluster of kubeadm', () => {
         plugin: 'none',
       },
       dns: { replicas: 2 },
-      keep: { kubeProxy: { mode: 'iptables', image: 'registry.k8s.io/kube-proxy:v1.34.3' }, overlappingSubnets: true },
+      keep: {
+        kubeProxy: { mode: 'iptables', image: 'registry.k8s.io/kube-proxy:v1.34.3' },
+        overlappingSubnets: true,
+        apiOnAllAddresses: true,
+      },
+      kubeProxy: { config: { conntrack } },
       ssh: { user: 'root' },
       machines: [
-        { name: 'cp-1', address: '10.99.0.21', roles: ['control-plane', 'etcd'], keep: { ...keep, apiOnAllAddresses: true } },
+        { name: 'cp-1', address: '10.99.0.21', roles: ['control-plane', 'etcd'], keep },
         { name: 'w-1', address: '10.99.0.31', roles: ['worker'], keep },
       ],
     })
@@ -184,8 +191,8 @@ describe('the cluster file for a cluster of kubeadm', () => {
     const usual = coredns.Corefile
     coredns.Corefile = `${usual.replace('/etc/resolv.conf', '10.0.0.1 10.0.0.2')}corp.example:53 {\n errors\n cache 30\n forward . 10.1.0.1\n}\n`
     const { spec } = adopted(it.survey)
-    expect(spec.kubeProxy).toEqual({ config: { ipvs: { strictARP: true }, iptables: { localhostNodePorts: false } } })
-    expect(spec.keep).toEqual({ kubeProxy: expect.objectContaining({ mode: 'ipvs' }), overlappingSubnets: true })
+    expect(spec.kubeProxy).toEqual({ config: { conntrack, ipvs: { strictARP: true }, iptables: { localhostNodePorts: false } } })
+    expect(spec.keep).toEqual({ kubeProxy: expect.objectContaining({ mode: 'ipvs' }), overlappingSubnets: true, apiOnAllAddresses: true })
     expect(spec.dns).toEqual({ replicas: 2, upstreams: ['10.0.0.1', '10.0.0.2'], stubDomains: { 'corp.example': ['10.1.0.1'] } })
     for (const other of [usual.replace('ready', 'ready\n log'), usual.replace('ttl 30', 'ttl 5'), `${usual}a:53 {\n whoami\n}`])
       expect(corefileSettings(other, 'cluster.local')).toBeUndefined()
@@ -212,6 +219,43 @@ describe('the cluster file for a cluster of kubeadm', () => {
     })
     expect(spec).toMatchObject({ balancer: 'external', etcd: { external: { keyFile: join(root, 'secret/etcd-client.key') } } })
     expect(spec.machines[0].roles).toEqual(['control-plane'])
+    expect(spec.keep.podsBypassBalancer).toBe(true)
+    it.host('w-1').live.resolved['api.example.org'] = ['10.99.0.10', '10.99.0.9']
+    expect(adopted(it.survey).spec.endpoint).not.toHaveProperty('address')
+  })
+
+  it.each([
+    ['further files', ({ volumes }) => volumes[0].configMap.items.push({ key: 'hosts', path: 'hosts' })],
+    ['further plugins', ({ containers }) => Object.assign(containers[0], { image: 'example.org/our-dns:1' })],
+    [
+      'PodDisruptionBudget dns',
+      (_, api) => api.disruptionBudgets.push({ metadata: { name: 'dns' }, spec: { selector: { matchLabels: { 'k8s-app': 'kube-dns' } } } }),
+    ],
+  ])('leaves a CoreDNS with %s to its owner', (reason, change) => {
+    const { survey } = kubeadmCluster()
+    survey.api.configMaps.coredns.Corefile += 'a:53 {\n whoami\n}'
+    survey.api.disruptionBudgets = []
+    expect(adopted(survey).spec.dns).toEqual({ replicas: 2 })
+    change(survey.api.deployments[0].spec.template.spec, survey.api)
+    expect(adopted(survey)).toMatchObject({ spec: { dns: { enabled: false } }, notes: expect.stringContaining(reason) })
+  })
+
+  it('lets control planes serve applications as before', () => {
+    const it = kubeadmCluster(3)
+    it.node('cp-2').spec.taints[0].effect = 'PreferNoSchedule'
+    expect(adopted(it.survey).spec.machines.map(({ roles }) => roles.includes('worker'))).toEqual([false, true, false, true])
+  })
+
+  it("has no time for a shutdown that contradicts the owner's", () => {
+    const it = kubeadmCluster()
+    it.editKubelet({ shutdownGracePeriod: '5s' })
+    expect(adopted(it.survey).spec.kubelet.config).toEqual({ shutdownGracePeriod: '5s', shutdownGracePeriodCriticalPods: '0s' })
+  })
+
+  it('does not give kube-proxy another pod subnet', () => {
+    const it = kubeadmCluster()
+    it.editProxy((config) => Object.assign(config, { clusterCIDR: '172.20.0.0/16' }))
+    expect(refusals(it.survey)).toEqual([expect.stringContaining('clusterCIDR 172.20.0.0/16')])
   })
 
   it('keeps the image of an etcd that is newer than that of quorate', () => {
@@ -249,6 +293,17 @@ describe('load balancers with keepalived', () => {
     const { spec } = adopted(withBalancers(['lb-1', 'lb-2']))
     expect(spec).toMatchObject({ balancer: 'haproxy-keepalived', virtualRouterId: 51 })
     expect(spec.machines[0]).toEqual({ name: 'lb-1', address: '10.99.0.11', roles: ['balancer'] })
+  })
+
+  it.each([
+    ['10.99.0.20/30', true],
+    ['10.99.0.0/24', undefined],
+    ['172.16.0.0/12', undefined],
+  ])('get the requests of pods unless a NetworkPolicy for %s would drop them', (cidr, bypasses) => {
+    const survey = withBalancers(['lb-1', 'lb-2'])
+    const egress = [{ to: [{ ipBlock: { cidr } }], ports: [{ port: 6443 }] }, { ports: [{ port: 53 }] }]
+    survey.api.networkPolicies = [{ metadata: { name: 'api', namespace: 'shop' }, spec: { egress } }]
+    expect(adopted(survey).spec.keep.podsBypassBalancer).toBe(bypasses)
   })
 
   it('are refused if others may exist, or if they serve something else, unless they stay', () => {

@@ -267,6 +267,8 @@ const effects: Record<string, Effect> = {
     text: '10.96.0.0/12',
     with: { 'spec.network.serviceSubnet': '10.96.0.0/12', 'spec.loadBalancer': undefined },
   },
+  'spec.keep.apiOnAllAddresses': { value: true, text: '--bind-address=0.0.0.0', with: { 'spec.endpoint.port': 8443 } },
+  'spec.keep.podsBypassBalancer': { value: true, text: 'endpoint-reconciler-type', removes: true },
   'spec.keep.corefile': { value: true, text: 'lameduck 5s', removes: true },
   'spec.machines[].keep.kubelet': { value: '/opt/kubelet', text: 'ExecStart=/opt/kubelet ', with: kept() },
   'spec.machines[].keep.cgroupDriver': { value: 'cgroupfs', text: 'cgroupDriver: cgroupfs', with: kept() },

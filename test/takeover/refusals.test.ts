@@ -19,13 +19,13 @@ const takeover = { v: 1, machines, objects: [] }
 /** `files`: what cp-2 has now. */
 const refusals = async (
   more,
-  { running = adopted, files = { [manifest]: 'found' }, etcd = '3.6.5', overwrite = false, kernel = '6.1.0' } = {},
+  { running = adopted, files = { [manifest]: 'found' }, etcd = '3.6.5', overwrite = false, kernel = '6.1.0', root = '' } = {},
 ) => {
   const digests = Object.entries(files).map(([path, text]) => `${sha256(text)}  ${path}\n`)
   return namesOf(
     await examineTakeover({
       baseline: baselineOf({ kind: 'apply' }, { cluster: running, ...more }, running),
-      target: { fleet: fakeFleet(adopted.machines, () => ({ stdout: digests.join('') })) },
+      target: { fleet: fakeFleet(adopted.machines, () => ({ stdout: `${digests.join('')}${root && `containerd-folder ${root}\n`}` })) },
       options: { overwrite },
       session: async () => ({
         ctx: {
@@ -72,6 +72,11 @@ it('replaces kept programs only after the takeover, and changes the version only
 it('gives kube-proxy the mode nftables only if every kernel supports it', async () => {
   expect(await refusals({ takeover }, { kernel: '5.10.0' })).toEqual([])
   expect(await refusals({ cluster: released }, { kernel: '5.10.0' })).toEqual(['kernel-too-old w-1'])
+})
+
+it('does not replace a containerd whose data is in another folder', async () => {
+  expect(await refusals({ takeover }, { root: '/data/containerd' })).toEqual([])
+  expect(await refusals({ cluster: released }, { root: '/data/containerd' })).toContain('containerd-folder-differs w-1')
 })
 
 it('refuses keep for a new machine', async () => {

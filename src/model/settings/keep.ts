@@ -40,6 +40,10 @@ export const keepSettings = {
         .meta({ description: 'The image of etcd, used while its version is newer than that of quorate.' })
         .optional(),
       overlappingSubnets: flag('The subnets of pods and Services may overlap that of the machines, as they did before.'),
+      apiOnAllAddresses: flag(
+        'API servers listen on all addresses of their machines, such as that of kube-vip, unless a load balancer there needs the same port.',
+      ),
+      podsBypassBalancer: flag('The Service kubernetes leads pods to the API servers, and not to the endpoint.'),
       corefile: flag('quorate leaves the ConfigMap coredns to you.'),
     })
     .meta({ description: 'Written by quorate adopt: what stays as it was in a cluster that kubeadm built.' })

@@ -2,6 +2,7 @@ import { isOlderKernel } from '../../../base/kernel.js'
 import { hasEtcdPod, nodes, sameMachine, withoutMachines } from '../../../model/cluster.js'
 import { keepsPrograms, keptMachines, releasedMachines } from '../../../model/kept.js'
 import { type Problem, problem } from '../../../model/problem.js'
+import { lookAtHost } from '../../../preflight/look.js'
 import { oldestKernel } from '../../../preflight/rules/system.js'
 import { etcdImageOf } from '../../../render/kept.js'
 import { isNewer } from '../../../steps/newer-version.js'
@@ -12,6 +13,7 @@ import { failedChecks } from '../../change/guards/effects.js'
 import { versionsIn } from '../../change/versions.js'
 import type { PlanOptions } from '../../options.js'
 import { isUnfinished } from '../../state/takeover.js'
+import { packagedPrograms } from '../install.js'
 import { adoptedIn } from './tree.js'
 
 /** Only a machine that `quorate adopt` found has programs to keep, and only until it has got quorate's. */
@@ -70,6 +72,23 @@ const olderKernels = async ({ baseline: { cluster, files, absent }, session }: C
     .map(({ machine, kernel }) => problem('kernel-too-old', { kernel, needs: oldestKernel.join('.') }, { machine }))
 }
 
+/** quorate's containerd would not find the images and containers of an adopted node in other folders. */
+const otherFolders = async ({
+  baseline: { cluster, files, absent },
+  target: { fleet },
+  options,
+}: Context<PlanOptions>): Promise<Problem[]> => {
+  const [running] = files
+  const released = running ? releasedMachines(running, withoutMachines(cluster, absent)) : []
+  const found = released.map(async (spec): Promise<Problem[]> => {
+    const look = { programs: packagedPrograms(cluster), isNew: false, signal: options.signal }
+    const { containerdFolders } = await lookAtHost(cluster, spec, fleet.machine(spec.name), look)
+    const folders = containerdFolders.join(' and ')
+    return folders ? [problem('containerd-folder-differs', { folders }, { machine: spec.name })] : []
+  })
+  return (await Promise.all(found)).flat()
+}
+
 const changedByHand = async ({
   baseline: { cluster, takeover, owners },
   target: { fleet },
@@ -91,6 +110,7 @@ export const examineTakeover = async (context: Context<PlanOptions>): Promise<Pr
     ...unhealthy(baseline),
     ...(await olderEtcd(context)),
     ...(await olderKernels(context)),
+    ...(await otherFolders(context)),
     ...(await changedByHand(context)),
   ]
 }

@@ -1,0 +1,49 @@
+import { expect, it } from 'vitest'
+import { timingOf } from '../../src/config/timing.js'
+import { pick } from '../../src/machine/ssh-fleet.js'
+import { expand } from '../../src/plan/expand.js'
+import { bootstrap } from '../../src/plan/phases.js'
+import { rollOut } from '../../src/plan/rollout.js'
+import { clusterObjects } from '../../src/render/addons.js'
+import { machineFiles } from '../../src/render/machine-files.js'
+import { declareNodes } from '../../src/steps/nodes.js'
+import { adopted, keep, released } from './clusters.js'
+
+const textOf = (cluster): string =>
+  machineFiles(cluster, pick(cluster.machines, 'w-1'), timingOf(cluster), { lab: false, isHost: true, iface: 'eth0' })
+    .map(({ content }) => content)
+    .join('\n')
+
+it.each([/^PODS=/m, /^net\.bridge/m, /^shutdownGracePeriod: 30s/m])('a node gets %s only with the programs of quorate', (line) => {
+  expect(textOf(adopted)).not.toMatch(line)
+  expect(textOf(released)).toMatch(line)
+})
+
+it('no pod is sent to the endpoint if pods bypass the load balancer', () => {
+  const usesEndpoint = (cluster): string[] =>
+    clusterObjects(cluster).flatMap((one) => (JSON.stringify(one).includes(`"${cluster.endpoint.address}"`) ? [one.kind] : []))
+  expect(usesEndpoint(adopted)).toEqual(['EndpointSlice', 'Endpoints', 'Deployment'])
+  expect(usesEndpoint({ ...adopted, keep: { podsBypassBalancer: true } })).toEqual([])
+})
+
+it('the kubelets of many workers restart one after another', () => {
+  const more = Array.from({ length: 9 }, (_, i) => ({ name: `x-${i}`, address: `10.99.0.${101 + i}`, roles: ['worker'], keep }))
+  const cluster = { ...adopted, machines: [...adopted.machines, ...more] }
+  const interrupts = new Set(more.map(({ name }) => `machines/configure/${name}`))
+  const { batches } = rollOut(cluster, expand(cluster, bootstrap), {
+    interrupts,
+    impaired: [],
+    leads: [],
+    newEntry: false,
+    movedMembers: [],
+  })
+  expect(batches.map(({ machines }) => machines)).toEqual(more.map(({ name }) => [name]))
+})
+
+it('a control plane that announces the addresses of Services continues to do so', async () => {
+  const items = [{ metadata: { name: 'cp-1', labels: { 'node-role.kubernetes.io/control-plane': '' } }, spec: {} }]
+  const client = { list: async (path) => ({ items: path.endsWith('/nodes') ? items : [] }), find: async () => undefined }
+  const planned = async (cluster) => JSON.stringify(await declareNodes.observe({ cluster, api: async () => client }))
+  expect(await planned(released)).toContain('exclude-from-external')
+  expect(await planned(adopted)).not.toContain('exclude-from-external')
+})
