@@ -40,11 +40,15 @@ export const goOnWithKubeadm = async (sh: Shell, planes = ['cp-1', 'cp-2', 'cp-3
   await sh(planes[1], `${upgradeOthers} ${anyway}`)
   await awaitControlPlanes()
 
+  const address = await kubectl(`get pod -n kube-system etcd-${last} -o jsonpath={.status.hostIP}`)
   await sh(last, 'kubeadm reset --force')
   await kubectl(`delete node ${last}`)
   const archive = await sh(first, `${pack}\nbase64 /root/shared.tar.gz\nrm /root/shared.tar.gz`)
   const command = `${(await sh(first, token)).trim()} ${anyway}`
-  await sh(last, `echo '${archive}' | base64 -d > /root/shared.tar.gz\njoin='${command}'\n${join}\nrm /root/shared.tar.gz`)
+  await sh(
+    last,
+    `echo '${archive}' | base64 -d > /root/shared.tar.gz\naddress=${address}\njoin='${command}'\n${join}\nrm /root/shared.tar.gz`,
+  )
   await awaitControlPlanes()
   await vi.waitFor(
     async () => expect(await kubectl(`-n kube-system logs etcd-${last}`)).toContain('ready to serve client requests'),

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { formerEntry, pinnedIn } from '../../src/operate/reconcile/pinned-clients.js'
+import { asClientsKnow, formerEntry, pinnedIn } from '../../src/operate/reconcile/pinned-clients.js'
 import { named, stacked } from '../render/clusters.js'
 
 it('looks for clients only after the endpoint has left a control plane', () => {
@@ -7,6 +7,8 @@ it('looks for clients only after the endpoint has left a control plane', () => {
   const first = named(now, 'cp-1')
   const at = (address: string) => ({ ...now, endpoint: { ...now.endpoint, address } })
   expect(formerEntry(at(first.address), now)).toBe(first)
+  expect(asClientsKnow(at(first.address), now)).toEqual(at(first.address))
+  expect(asClientsKnow(at('10.99.0.9'), now)).toBe(now)
   for (const before of [undefined, now, at('10.99.0.9')]) expect(formerEntry(before, now)).toBeUndefined()
   expect(formerEntry(at(first.address), at(first.address))).toBeUndefined()
 })

@@ -1,3 +1,4 @@
+import { keepsPrograms } from '../../model/kept.js'
 import { duration, durationRange } from '../duration.js'
 import { cutTo, padTo, widthOf } from '../style.js'
 import type { ApplyResult, BudgetRow } from '../verbs.js'
@@ -53,8 +54,9 @@ const nextLines = (result: ApplyResult, file: string | undefined, pen: Pen): str
     [`quorate kubectl${name ? ` --file${name}` : ''} get nodes`, 'use the cluster'],
     [`quorate status -w${name}`, 'watch its state'],
     [`export KUBECONFIG=${result.kubeconfigPath}`, 'for your own kubectl, helm and k9s'],
-    result.place === 'lab' ? [`quorate down${name}`, 'delete it'] : [`quorate leave${name}`, 'remove it from its hosts'],
   ]
+  if (result.place === 'lab') rows.push([`quorate down${name}`, 'delete it'])
+  else if (!keepsPrograms(result.cluster)) rows.push([`quorate leave${name}`, 'remove it from its hosts'])
   const left = Math.max(...rows.map(([command]) => command.length))
   if (left > pen.columns - 40) return rows.map(([command]) => `  ${command}`)
   return rows.map(([command, why]) => `  ${padTo(command, left)}   ${pen.paint.dim(why)}`)

@@ -12,6 +12,10 @@ export const formerEntry = (before: Cluster | undefined, now: Cluster): MachineS
     ? undefined
     : controlPlanes(now).find(({ address }) => address === before?.endpoint.address)
 
+/** The cluster with the endpoint that its clients have during the change. The new one does not exist at its start. */
+export const asClientsKnow = (before: Cluster | undefined, now: Cluster): Cluster =>
+  before && formerEntry(before, now) ? { ...now, endpoint: before.endpoint } : now
+
 /** Each control plane uses its own API server on purpose. */
 const isLocal = /^\/etc\/kubernetes\/(admin|kubelet|controller-manager|scheduler)\.conf$/
 

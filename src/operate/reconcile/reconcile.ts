@@ -24,6 +24,7 @@ import { requireCompatibleLabs } from './compatible-labs.js'
 import { beginEncryption, nextPhase } from './encryption/phases.js'
 import { formerMachines } from './former-machines.js'
 import { type Part, partsOf } from './parts.js'
+import { asClientsKnow } from './pinned-clients.js'
 import { renewOldAuthorities } from './renew-old-authorities.js'
 import { backUpBeforeTakeover } from './takeover/backup.js'
 import { withUnfinishedRestore } from './unfinished-restore.js'
@@ -207,7 +208,10 @@ const reconcileOnce = async ({ target, options, baseline }: Context<ApplyOptions
     // A cluster that was never in service has no clients.
     const isMeasured = intent.measure === true && (await session.ctx.inService())
     const { result: built, clients } = isMeasured
-      ? await whileMeasuringIfServing(session, lab, work, { away: await joining(target, intent), probes: options.probes })
+      ? await whileMeasuringIfServing({ ...session, cluster: asClientsKnow(baseline.files[0], session.cluster) }, lab, work, {
+          away: await joining(target, intent),
+          probes: options.probes,
+        })
       : { result: await work() }
     const changes = built.outcome.results.flatMap((r) => (r.outcome === 'changed' ? [{ step: r.step, reason: r.reason ?? '' }] : []))
     return {
