@@ -1,11 +1,12 @@
-/** Follows corrections of doctor as a user would: "# Add after line N:", "# Replace line N:" and "# Remove line N.". */
+/** Follows corrections of doctor as a user would: "# Add after line N:", "# Replace line N:", "# Remove line N." and "# Remove from line N: A, B". */
 export const corrected = (text: string, correction: readonly string[]): string => {
-  const lines = text.split('\n').map((line) => ({ own: [line], added: [] as string[] }))
+  const lines = text.split('\n').map((line) => ({ own: [line], added: [] as string[], dropped: [] as string[] }))
   let target: string[] | undefined
   for (const step of correction) {
-    const [, verb, number] = /^# (Add after|Replace|Remove) line (\d+)[:.]$/.exec(step) ?? []
+    const [, verb, number, words] = /^# (Add after|Replace|Remove|Remove from) line (\d+)[:.](?: (.+))?$/.exec(step) ?? []
     const line = lines[Number(number) - 1]
-    if (line) {
+    if (line && words) line.dropped.push(...words.split(', '))
+    else if (line) {
       if (verb !== 'Add after') line.own = []
       target = verb === 'Add after' ? line.added : line.own
     } else if (!step.startsWith('#')) {
@@ -13,5 +14,6 @@ export const corrected = (text: string, correction: readonly string[]): string =
       target.push(step)
     }
   }
-  return lines.flatMap(({ own, added }) => [...own, ...added]).join('\n')
+  const without = (line: string, words: string): string => `${line.replace(/\s+/g, ' ')} `.replace(` ${words} `, ' ').trimEnd()
+  return lines.flatMap(({ own, added, dropped }) => [...own.map((line) => dropped.reduce(without, line)), ...added]).join('\n')
 }

@@ -120,6 +120,7 @@ describe('quorate doctor', () => {
       wide: 'a'.repeat(limits.lineCharacters + 1),
       nested: `kind: KubeletConfiguration\na: ${'[\n'.repeat(100_000)}`,
       aliases: `kind: KubeletConfiguration\na: &a b\nc:\n${'- *a\n'.repeat(limits.aliases + 1)}`,
+      mac: two.replaceAll('\n', '\r'),
       template: 'listen-client-urls: {{ urls }}',
       [`${'d/'.repeat(limits.folderDepth + 1)}etcd.service`]: two,
     })
@@ -137,6 +138,7 @@ describe('quorate doctor', () => {
         "etcd.service.bak: it is a sample or a backup of the file beside it",
         "large: it is larger than 1 MiB",
         "loop: it cannot be read: too many symbolic links encountered",
+        "mac: its lines end with CR alone; save it with LF",
         "nested: it is nested more than 32 levels deep",
         "outside: it is a link that leads out of the given paths",
         "template: it is a template; examine the file that is made from it",

@@ -63,6 +63,12 @@ describe('a mistake', () => {
     ['a forced new cluster', variables('#ETCD_FORCE', 'ETCD_FORCE'), 'error etcd/unsafe-data 10'],
   ])('is found: %s', (_, file, finding) => expect(found([file])).toEqual([finding]))
 
+  it('does not hide behind lost flags', () => {
+    const file = unit('--name e1 \\', '--name e1 \\ # first', `${state} \\`, state, third, '')
+    expect(found([file])).toEqual(['error systemd/lost-flags 7', 'error systemd/lost-flags 16', 'error etcd/quorum 14'])
+    expect(diagnose([file]).findings[0].correction).toEqual(['--name e1 \\'])
+  })
+
   it('is corrected in the notation of its file', () => {
     const correction = (file) => diagnose([file]).findings[0].correction
     expect(correction(variables('"new"', '"exist"'))).toEqual(['ETCD_INITIAL_CLUSTER_STATE="new"'])
@@ -102,6 +108,18 @@ describe('several files', () => {
     expect(found({ a: member(1), b: member(2), c: member(2) })).toEqual(['error etcd/peer-mismatch c:7'])
   })
 
+  it('show that no member creates the cluster', () => {
+    const joining = (n: number) => member(n, state, '--initial-cluster-state=existing')
+    expect(found({ a: joining(1), b: joining(2), c: joining(3) })).toEqual(['warning etcd/no-founder a:16'])
+    expect(found({ a: joining(1), b: joining(2) })).toEqual([])
+  })
+
+  it('show data on a file server', () => {
+    const fstab = (more: string) => ({ path: 'etc/fstab', text: `/dev/vda1 / ext4 defaults\nnas:/x /var/lib nfs4 defaults\n${more}` })
+    expect(found([unit(), fstab('')])).toEqual(['warning etcd/network-disk 8'])
+    expect(found([unit(), fstab('/dev/vdb /var/lib/etcd xfs defaults')])).toEqual([])
+  })
+
   it('of unrelated clusters are not compared', () => {
     const other = { path: 'etcd.service', text: unit('shop', 'other').text.replaceAll('10.0.0.', '10.0.1.') }
     expect(found({ a: [unit()], b: [other] })).toEqual([])
@@ -111,4 +129,25 @@ describe('several files', () => {
     const first = pod(/,cp-2=.*/, '', 'name=cp-3', 'name=cp-1', /10\.0\.0\.3/g, '10.0.0.1')
     expect(found({ 'cp-1': [first], 'cp-3': [pod()] })).toEqual([])
   })
+})
+
+describe('a member in a container', () => {
+  const run = (options: string, ...edits) =>
+    unit('/usr/local/bin/etcd', `/usr/bin/podman run --name etcd ${options} example.com/etcd:v3.6 etcd`, ...edits)
+  const plain = ['urls=https://10.0.0.1:2379,http://127.0.0.1:2379', 'urls=http://0.0.0.0:2379']
+  const compose = (...names: string[]) => ({
+    path: 'compose.yaml',
+    text: `services:\n${names.map((name) => `  ${name}:\n    image: etcd:v3.6\n    environment:\n      ETCD_INITIAL_CLUSTER: a=https://a:2380,b=https://b:2380\n`).join('')}`,
+  })
+
+  it.each([
+    ['no mistake', run('--net=host'), []],
+    ['two members', run('--net=host', third, ''), ['error etcd/quorum 14']],
+    ['a variable', run('-e ETCD_ELECTION_TIMEOUT=10000'), ['error etcd/slow-election 6']],
+    ['plain HTTP on the network of the host', run('--network host', ...plain), ['error etcd/plain-http 9']],
+    ['plain HTTP on a published port', run('-p 2379:2379', ...plain), ['error etcd/plain-http 9']],
+    ['plain HTTP on loopback', run('-p 127.0.0.1:2379:2379', ...plain), []],
+    ['two members in Compose', compose('a'), ['error etcd/quorum 5']],
+    ['a trial cluster in Compose', compose('a', 'b'), []],
+  ])('with %s', (_, file, findings) => expect(found([file])).toEqual(findings))
 })

@@ -102,6 +102,14 @@ describe('the rules for keepalived', () => {
     expect(alone(text, { 'haproxy.cfg': haproxy('*:6443') })).toEqual(['process-check error'])
   })
 
+  it('does not take an address without any check for that of the API', () => {
+    const text = keepalivedConf({}).replace(' kube', ' VI_1')
+    expect(alone(text)).toEqual(['no-tracking warning'])
+    expect(diagnosis(text).findings[0].consequence).not.toContain('API')
+    expect(alone(text, { 'haproxy.cfg': haproxy('*:6443') })).toEqual(['no-tracking error'])
+    expect(findingsIn({ '': { 'k8s/keepalived.conf': text } })).toMatchObject([{ severity: 'error' }])
+  })
+
   it('ignores the example and the copies beside keepalived.conf', () => {
     expect(alone(good, { 'keepalived.conf.sample': keepalivedConf({}), 'keepalived.conf.bak': good.replace('id 51', 'id 5') })).toEqual([])
   })

@@ -41,6 +41,32 @@ describe('one file', () => {
     ['a pull of kube-vip', vip('IfNotPresent', 'Always'), 'warning kube-vip/always-pulls 9'],
   ])('has %s', (_, one, finding) => expect(found([one])).toEqual([finding]))
 
+  // The verdicts are those of `kubeadm config validate` 1.34.
+  it.each([
+    ['a remark without #', '"a" (the name)', 9],
+    ['an open quote', '"a', 9],
+    ['an open bracket', '[a', 9],
+    ['an unknown escape', '"a\\qb"', 9],
+    ['a line without a colon', 'a\nEOF', 10],
+    ['no space after a colon', 'a\ndns:{}', 10],
+    ['a key between two levels', 'a\ndns:\n    imageTag: a\n  imageRepository: b', 12],
+  ])('is not YAML with %s', (_, value, line) => {
+    const file = kubeadm('networking:', `clusterName: ${value}\nnetworking:`, /---\napiVersion: kubelet.*/s, '')
+    expect(found([file])).toEqual([`error kubernetes/broken ${line}`])
+  })
+
+  it.each(['"a"# remark', '"a\nb"', 'a\napiServer:\n  certSANs: [a,\nb]', 'a\napiServer:\n  certSANs: [\n\ta]', 'a\n$MORE', '@NAME@'])(
+    'has no error with %j, which Go accepts or a script fills in',
+    (value) => expect(found([kubeadm('networking:', `clusterName: ${value}\nnetworking:`)])).toEqual([]),
+  )
+
+  it('shows the mistake behind a remark without #', () => {
+    expect(found([kubeadm('10.0.0.100:6443', '"10.0.0.1:6443" (proxy)')])).toEqual([
+      'error kubernetes/broken 8',
+      'error kubeadm/no-endpoint 8',
+    ])
+  })
+
   it('with only variables is examined without its unit', () => {
     const text = 'KUBE_APISERVER_OPTS="--v=2 \\\n--etcd-servers=http://10.0.0.1:2379,http://10.0.0.2:2379"\n'
     expect(found([{ path: 'apiserver', text }])).toEqual(['error kubernetes/etcd-servers 2'])
@@ -53,6 +79,10 @@ describe('several hosts', () => {
   it("show a kubelet that depends on another machine's API server", () => {
     expect(found({ 'cp-1': [api(), pinned], 'w-1': [kubeconfig()] })).toEqual([])
     expect(found({ 'cp-1': [api()], 'w-1': [pinned] })).toEqual(['error kubeconfig/one-server w-1:7'])
+  })
+
+  it('show an endpoint that is one server of the proxy', () => {
+    expect(found([kubeadm('10.0.0.100', '192.0.2.2'), sample('haproxy/haproxy.cfg')])).toEqual(['error kubeadm/no-endpoint 8'])
   })
 
   it('do not take a virtual IP for a machine', () => {

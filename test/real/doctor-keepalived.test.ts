@@ -1,5 +1,15 @@
 import { describe, expect, it } from 'vitest'
-import { cases, corrected, findingsIn, findingsOfPair, keepalivedConf, pairOf, requestScript, sound } from '../doctor/keepalived-files.js'
+import {
+  cases,
+  corrected,
+  findingsIn,
+  findingsOfPair,
+  keepalivedConf,
+  pairOf,
+  processScript,
+  requestScript,
+  sound,
+} from '../doctor/keepalived-files.js'
 import { hasProgram, mayUnshare, runInside } from './inside.js'
 import { findPrograms } from './programs.js'
 
@@ -11,6 +21,17 @@ describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))('doc
   it.each(cases)('keepalived accepts the correction of $rule without a warning', async ({ parts, holder }) => {
     const [finding] = findingsOfPair(pairOf(parts, holder))
     expect(await check(pairOf(corrected(parts, finding.correction), holder)[0])).toEqual({ exit: 0, output: '' })
+  })
+
+  it('keepalived accepts all corrections of one file together', async () => {
+    const parts = { globals: ['vrrp_strict'], script: [processScript, 'interval 5', 'fall 5', 'weight -1'], instance: ['advert_int 5'] }
+    const findings = findingsOfPair(pairOf(parts)).filter(({ host }) => host === 'lb-1')
+    expect(findings).toHaveLength(5)
+    for (const order of [findings, findings.toReversed()]) {
+      const after = pairOf(order.reduce((all, { correction }) => corrected(all, correction), parts))
+      expect(await check(after[0])).toEqual({ exit: 0, output: '' })
+      expect(findingsOfPair(after)).toEqual([])
+    }
   })
 
   it.each([

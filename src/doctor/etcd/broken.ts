@@ -3,6 +3,7 @@ import { switches, written } from '../formats/command-line.js'
 import { booleanOf, isPlaceholder, placeOfSetting, type Setting } from '../formats/setting.js'
 import { strayMistakes } from '../formats/strays.js'
 import { isAddress, urlOf } from '../formats/url.js'
+import { yamlMistake } from '../formats/yaml.js'
 import type { Rule } from '../program.js'
 import { lacks, membersOf, peersIn, urlsIn, valueIn } from './member.js'
 import type { Member } from './reader.js'
@@ -119,12 +120,7 @@ typographic quotes, a state other than new or existing, https without a certific
 heartbeats. It also exits if a word of its command belongs to no flag.`,
   *check(site) {
     for (const member of membersOf(site)) {
-      if (member.syntaxError)
-        yield stops(
-          member.syntaxError,
-          `This is not valid YAML: ${member.syntaxError.value}.`,
-          '# Indent with spaces, and quote values that contain ": ".',
-        )
+      if (member.syntaxError) yield yamlMistake(member.syntaxError)
       yield* strayMistakes(member)
       for (const [name, setting] of member.flags) {
         const mistake = isPlaceholder(setting.value) ? undefined : valueMistake(member, name, setting)

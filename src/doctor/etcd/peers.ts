@@ -172,3 +172,27 @@ shows when the machine is rebuilt.`,
         : mistake
   },
 }
+
+export const noFounder: Rule = {
+  id: 'etcd/no-founder',
+  title: 'Every member expects a cluster that already exists',
+  explanation: `A member without data and with the state existing asks the others for the cluster. If all have that state, none creates it.
+Members with data ignore the state, and installers set it after the first start, so this is a warning.`,
+  *check(site) {
+    const members = membersOf(site).filter((member) => !member.isOfKubeadm && peersOf(member).length > 1)
+    const groups = new Map<string, Member[]>()
+    for (const member of members) groups.set(listOf(member), [...(groups.get(listOf(member)) ?? []), member])
+    for (const group of groups.values()) {
+      const [first] = group
+      const names = new Set(group.map((member) => valueIn(member, 'name')))
+      if (!first || group.some((member) => isFounder(member) || isRunning(site, member))) continue
+      if (!peersOf(first).every(({ name }) => names.has(name))) continue
+      yield {
+        ...placeOfSetting(first.flags.get('initial-cluster-state') ?? first),
+        message: 'All members have the state existing.',
+        consequence: 'Unless the members already have data, each of them exits at its start.',
+        correction: ['# On all members, and only for the first start:', written(first, 'initial-cluster-state', 'new')],
+      }
+    }
+  },
+}

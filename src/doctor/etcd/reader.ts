@@ -4,7 +4,8 @@ import { containersOf } from '../formats/pod.js'
 import { isPlaceholder, isProse, isTemplate, type Setting, templateReason } from '../formats/setting.js'
 import { mentionsKind, readYaml, type YamlValue } from '../formats/yaml.js'
 import type { Reader, Siblings, SourceFile } from '../program.js'
-import { systemdReader } from '../systemd/reader.js'
+import { containerPrograms, systemdReader } from '../systemd/reader.js'
+import { isCompose, startInRun, startsInCompose } from './container.js'
 
 /** `flags` also has the settings from variables and from a configuration file, by the names of the flags. */
 export interface Member extends Invocation {
@@ -57,8 +58,10 @@ const settingsOf = (value: YamlValue, prefix = ''): [string, Setting][] =>
 const read = (file: SourceFile, siblings: Siblings): Member | undefined => {
   if (isUnit(file)) {
     const unit = systemdReader.parse(file, siblings)
-    if (/^(docker|podman|rkt|nerdctl|etcd-wrapper)$/.test(unit?.start?.program ?? ''))
-      return void siblings.skip(file, unit?.start?.line, 'the flags of a program in a container are not read')
+    if (unit?.start && containerPrograms.test(unit.start.program)) {
+      const start = startInRun(unit.start.words)
+      return start ? memberOf(start) : void siblings.skip(file, unit.start.line, 'the flags of this container are not read')
+    }
     if (unit?.start?.program !== 'etcd' || /^(gateway|grpc-proxy)$/.test(unit.start.strays[0]?.value ?? '')) return undefined
     for (const part of unit.parts) siblings.merge(part)
     return memberOf(unit.start)
@@ -66,6 +69,11 @@ const read = (file: SourceFile, siblings: Siblings): Member | undefined => {
   if (isTemplate(file)) return void siblings.skip(file, undefined, templateReason)
   if (isVariables(file)) return memberOf({ ...bare(file, 'environment'), environment: readEnvironmentFile(file) })
   const yaml = readYaml(file, siblings)
+  if (yaml && isCompose(file)) {
+    const [member, ...others] = yaml.documents.flatMap(startsInCompose).map(memberOf)
+    if (others.length === 0 && member?.flags.get('initial-cluster')?.value.includes(',')) return member
+    return void siblings.skip(file, undefined, 'doctor examines a Compose file only if it runs one member of a cluster of several machines')
+  }
   if (!isConfig(file)) {
     const container = yaml?.documents.flatMap((document) => containersOf(file, document)).find(({ program }) => program === 'etcd')
     return container && !/^(gateway|grpc-proxy)$/.test(container.strays[0]?.value ?? '') ? memberOf(container) : undefined
@@ -82,7 +90,7 @@ const read = (file: SourceFile, siblings: Siblings): Member | undefined => {
 /** One member: from its unit with the environment files, from an environment file alone, from its YAML file, or from its static pod. */
 export const etcdReader: Reader<Member> = {
   name: 'etcd',
-  recognises: (file) => !isProse(file) && (isUnit(file) || isVariables(file) || isConfig(file) || isPod(file)),
+  recognises: (file) => !isProse(file) && (isUnit(file) || isVariables(file) || isConfig(file) || isPod(file) || isCompose(file)),
   parse: (file, siblings) => {
     const member = read(file, siblings)
     if (!member) return undefined

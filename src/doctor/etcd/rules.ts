@@ -6,9 +6,10 @@ import { isLoopback, isPlainOnNetwork, isWildcard } from '../formats/url.js'
 import type { Program, Rule } from '../program.js'
 import { broken, commentInValue, setTwice } from './broken.js'
 import { lacks, membersOf, urlsIn, valueIn } from './member.js'
-import { peerMismatch } from './peers.js'
+import { noFounder, peerMismatch } from './peers.js'
 import { quorum } from './quorum.js'
 import { etcdReader, type Member } from './reader.js'
+import { networkDisk } from './storage.js'
 
 const listeners = [
   { name: 'listen-client-urls', prefix: '', who: 'clients' },
@@ -156,5 +157,18 @@ memory or in a temporary folder lose confirmed writes when the machine restarts.
 
 export const etcd: Program = {
   ...etcdReader,
-  rules: [quorum, peerMismatch, broken, commentInValue, setTwice, plainHttp, anyClient, slowElection, unsafeData, noLoopback],
+  rules: [
+    quorum,
+    peerMismatch,
+    noFounder,
+    broken,
+    commentInValue,
+    setTwice,
+    plainHttp,
+    anyClient,
+    slowElection,
+    unsafeData,
+    networkDisk,
+    noLoopback,
+  ],
 }

@@ -71,6 +71,7 @@ export const cluesOf = ({ section, frontends, servers }: Backend): Clues => {
   return {
     // A frontend that chooses among backends says nothing about one of them.
     names: [section, ...frontends.filter((frontend) => routesOf(frontend).length === 1)].map(({ name }) => name),
+    serverAddresses: servers.map(({ address }) => address),
     // A server without a port gets the port on which the connection arrived.
     serverPorts: servers.map(({ port, portText, address }) => (portText === undefined && !hasPlaceholder(address) ? listenPorts[0] : port)),
     listenPorts: frontends.every((frontend) => routesOf(frontend).length <= 1) ? listenPorts : [],

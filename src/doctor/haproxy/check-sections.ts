@@ -1,16 +1,6 @@
 import { hasPlaceholder } from '../proxy/placeholder.js'
-import {
-  ancestry,
-  type HaproxyConfig,
-  isBackend,
-  isFrontend,
-  modeOf,
-  ownLines,
-  type Refusal,
-  routesOf,
-  type Section,
-  setting,
-} from './config.js'
+import type { Refusal } from '../proxy/rule.js'
+import { ancestry, type HaproxyConfig, isBackend, isFrontend, modeOf, ownLines, routesOf, type Section, setting } from './config.js'
 import { serversOf } from './servers.js'
 
 export const isCertain = (section: Section): boolean => ancestry(section).every(({ uncertain }) => !uncertain)

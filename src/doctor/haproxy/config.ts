@@ -1,4 +1,5 @@
 import type { Position } from '../finding.js'
+import type { Refusal } from '../proxy/rule.js'
 import type { Words } from './words.js'
 
 export interface Line extends Words {
@@ -16,16 +17,6 @@ export interface Section {
   uncertain: boolean
   /** A template repeats some of its lines. */
   repeats: boolean
-}
-
-/** Something that haproxy refuses: every version, or those from `since` on. */
-export interface Refusal {
-  at: Position
-  /** A sentence without its full stop. */
-  message: string
-  /** The line as it should be, or advice as a comment. */
-  correction: string
-  since?: string | undefined
 }
 
 export interface HaproxyConfig {

@@ -70,11 +70,3 @@ const read = (section: Section): Servers => {
 
 /** The servers of a backend. `default-server` applies only to the servers after it. */
 export const serversOf = (section: Section): Server[] => read(section).servers
-
-/** A line as it is written, without some options of servers. */
-export const lineWithout = (line: Line, names: readonly string[]): string => {
-  const dropped = optionsOn(line)
-    .filter(({ name }) => names.includes(name))
-    .flatMap(({ index, value }) => (value === undefined ? [index] : [index, index + 1]))
-  return line.raw.filter((_, index) => !dropped.includes(index)).join(' ')
-}

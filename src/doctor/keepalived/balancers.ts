@@ -22,6 +22,8 @@ export interface Balancer {
   peers: Balancer[]
   /** False if the address seems to serve something other than the Kubernetes API. */
   servesApi: boolean
+  /** Something shows that the address is that of the API. */
+  isKnownAsApi: boolean
 }
 
 export const at = ({ file, line }: Block) => placeOf(file, line)
@@ -34,7 +36,7 @@ const otherServices =
   /mysql|maria|galera|redis|postgre|pgsql|pgpool|patroni|mongo|rabbit|ldap|pi-?hole|adguard|dns|\bnamed\b|unbound|dhcp|nfs|drbd|samba|smtpd|postfix|squid|varnish|tomcat|httpd|apache|zabbix|harbor|minio|asterisk|vpn|ipsec|conntrack|firewall|gateway|router\b|[\W_](wan|lan|gw)[\W_]/i
 
 /** Most files do not say what their address is for. They count as the API's unless they look like a router or another service. */
-const servesApi = (site: Site, { file, config, instance, proxies }: Omit<Balancer, 'servesApi'>): boolean => {
+const servesApi = (site: Site, { file, config, instance, proxies }: Omit<Balancer, 'servesApi' | 'isKnownAsApi'>): boolean => {
   const endpoint = site.survey.endpoint?.address
   if (endpoint !== undefined) return instance.addresses.includes(endpoint)
   const bound = proxies.flatMap(({ listeners }) => listeners.map(({ address }) => address ?? ''))
@@ -90,7 +92,8 @@ export const balancersOf = (site: Site): Balancer[] => {
         proxies: (proxies.get(file.host) ?? []).filter((proxy) => file.host !== undefined || isBeside(proxy)),
         peers: [],
       }
-      return { ...balancer, servesApi: servesApi(site, balancer) }
+      const isKnownAsApi = balancer.proxies.length > 0 || site.survey.endpoint !== undefined || nameOfKubernetes.test(file.text)
+      return { ...balancer, servesApi: servesApi(site, balancer), isKnownAsApi }
     })
   for (const one of all) {
     const addresses = new Set(one.instance.addresses)
@@ -101,6 +104,9 @@ export const balancersOf = (site: Site): Balancer[] => {
 }
 
 export const apiBalancersOf = (site: Site): Balancer[] => balancersOf(site).filter((one) => one.servesApi)
+
+/** For sentences about an outage. */
+export const isDown = ({ isKnownAsApi }: Balancer): string => (isKnownAsApi ? 'the API is down' : 'nothing answers there')
 
 /** For sentences about another machine. */
 export const otherName = ({ config, file }: Balancer): string => config.machine ?? file.host ?? file.path

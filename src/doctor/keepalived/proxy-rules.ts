@@ -1,5 +1,6 @@
 import { parseAddress } from '../../base/ipv4.js'
 import type { SurveyedHost } from '../../model/survey.js'
+import { isLoopback } from '../formats/url.js'
 import type { Rule, Site } from '../program.js'
 import type { ApiProxy, ProxyListener } from '../proxy/summary.js'
 import { apiBalancersOf, at, type Balancer, balancersOf, proxiesOn } from './balancers.js'
@@ -141,8 +142,7 @@ const oneBalancer: Rule = {
           correction: ['# Give doctor the other balancers too, or add one with the same instance and a lower priority.'],
         }
     if (balancersOf(site).length > 0) return
-    const serves = ({ listeners }: ApiProxy): boolean =>
-      listeners.some(({ address }) => address !== undefined && !/^(127\.|::1|localhost)/.test(address))
+    const serves = ({ listeners }: ApiProxy): boolean => listeners.some(({ address }) => address !== undefined && !isLoopback(address))
     const [only, ...others] = hosts.flatMap((host) =>
       proxiesOn(site, host.name)
         .filter(serves)

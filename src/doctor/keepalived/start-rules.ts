@@ -122,7 +122,7 @@ const dropsTraffic: Rule = {
       yield {
         ...at(cause),
         message: `With ${cause.words[0]}, keepalived adds a firewall rule that drops packets for the virtual IP.`,
-        consequence: `While ${balancer.name} holds the virtual IP, no client reaches the API.`,
+        consequence: `While ${balancer.name} holds the virtual IP, no client reaches it.`,
         harm: 'cuts-normal-use',
         correction: [`# Remove ${cause.words[0]}.`],
       }

@@ -2,7 +2,7 @@ import { inTurn, type Span } from '../../config/outage/span.js'
 import { failedChecksMs, missedAdvertsMs, releasedMs } from '../../config/outage/virtual-ip.js'
 import { seriousOutageMs, spanText } from '../finding.js'
 import type { Rule } from '../program.js'
-import { apiBalancersOf, at, type Balancer, lineOf, takeoverTimesOf } from './balancers.js'
+import { apiBalancersOf, at, type Balancer, isDown, lineOf, takeoverTimesOf } from './balancers.js'
 import { lastOf } from './blocks.js'
 import type { Definition } from './checks.js'
 import { checksOf } from './tracking-rules.js'
@@ -43,7 +43,7 @@ const slowDetection: Rule = {
       yield {
         ...at((check.fall * 1000 > check.intervalMs ? lastOf(children, 'fall') : lastOf(children, 'interval')) ?? check.block),
         message: `The check ${check.name} runs every ${check.intervalMs / 1000} s and must fail ${check.fall === 1 ? 'once' : `${check.fall} times`}.`,
-        consequence: `${once} the proxy on ${balancer.name} stops while it holds the virtual IP, the API is down for ${spanText(stopped)}${hanging ? `; if it hangs, for ${spanText(hanging)}` : ''}.`,
+        consequence: `${once} the proxy on ${balancer.name} stops while it holds the virtual IP, ${isDown(balancer)} for ${spanText(stopped)}${hanging ? `; if it hangs, for ${spanText(hanging)}` : ''}.`,
         outages: [{ fault: 'proxy-stop', span: stopped }, ...(hanging ? [{ fault: 'proxy-freeze', span: hanging }] : [])],
         correction: ['interval 2', 'timeout 1', 'fall 2', 'weight 0'],
       }
@@ -62,7 +62,7 @@ const slowAdvert: Rule = {
       yield {
         ...lineOf(balancer, 'advert_int'),
         message: `Adverts are ${balancer.instance.advertMs / 1000} s apart, and a standby waits for three of them.`,
-        consequence: `If ${balancer.name} fails while it holds the virtual IP, the API is down for ${spanText(span)}.`,
+        consequence: `If ${balancer.name} fails while it holds the virtual IP, ${isDown(balancer)} for ${spanText(span)}.`,
         outages: ['holder-power', 'holder-freeze', 'holder-isolated'].map((fault) => ({ fault, span })),
         correction: [
           '# On all balancers at the same time: with VRRP version 2, they reject adverts with another interval.',

@@ -1,6 +1,6 @@
 import type { Mistake } from '../finding.js'
 import type { Rule } from '../program.js'
-import { apiBalancersOf, at, type Balancer, lineOf, nameOfKubernetes } from './balancers.js'
+import { apiBalancersOf, at, type Balancer, isDown, lineOf, nameOfKubernetes } from './balancers.js'
 import { allOf, lastOf } from './blocks.js'
 import type { Definition, Tracked } from './checks.js'
 
@@ -28,7 +28,7 @@ const requestCheck = (balancer: Balancer, name: string): string[] => {
 }
 
 export const staysAfterStop = (balancer: Balancer): Pick<Mistake, 'consequence' | 'outages'> => ({
-  consequence: `If the proxy on ${balancer.name} stops while it holds the virtual IP, the address stays there, and the API is down until somebody logs in.`,
+  consequence: `If the proxy on ${balancer.name} stops while it holds the virtual IP, the address stays, and ${isDown(balancer)} until somebody logs in.`,
   outages: ['proxy-stop', 'proxy-freeze'].map((fault) => ({ fault, span: 'until repaired' })),
 })
 
@@ -41,7 +41,8 @@ const noTracking: Rule = {
   title: 'The virtual IP does not depend on any service',
   explanation:
     'Without track_script or track_process, the address moves only if the machine or keepalived fails. If just the proxy fails, ' +
-    'the address stays where nothing answers. A vrrp_script has no effect until an instance tracks it.',
+    'the address stays where nothing answers. A vrrp_script has no effect until an instance tracks it. This is only a warning if the ' +
+    'file defines no script, and neither its path, its text nor a proxy beside it shows that the address is for Kubernetes.',
   *check(site) {
     for (const balancer of apiBalancersOf(site)) {
       const { instance, config } = balancer
@@ -52,6 +53,8 @@ const noTracking: Rule = {
         ...at(instance.block),
         message: `The instance ${instance.name} tracks no check${unused ? `, although the script ${unused.name} is defined` : ''}.`,
         ...staysAfterStop(balancer),
+        // An address that only has to survive the loss of its machine needs no check.
+        ...(unused || balancer.isKnownAsApi || nameOfKubernetes.test(balancer.file.path) ? {} : { outages: [] }),
         correction: [
           ...(unused ? [] : ['# Before the instance:', ...requestCheck(balancer, 'proxy')]),
           '# In the instance:',
@@ -159,13 +162,12 @@ const processCheck: Rule = {
       const [first] = checks
       if (!first || checks.some(({ kind }) => kind !== 'process') || balancer.instance.tracksMore) continue
       if (balancer.config.partial && checks.length < balancer.instance.tracked.length) continue
-      const isOfApi = balancer.proxies.length > 0 || site.survey.endpoint !== undefined || nameOfKubernetes.test(balancer.file.text)
       const isScript = first.block.words[0] === 'vrrp_script'
       yield {
         ...at(lastOf(first.block.children, 'script') ?? first.block),
         message: `The check ${first.name} sends no request, so it succeeds while the proxy hangs.`,
-        consequence: `If the proxy on ${balancer.name} hangs while it holds the virtual IP, ${isOfApi ? 'the API is down' : 'nothing answers there'} until somebody logs in.`,
-        outages: isOfApi ? [{ fault: 'proxy-freeze', span: 'until repaired' }] : [],
+        consequence: `If the proxy on ${balancer.name} hangs while it holds the virtual IP, ${isDown(balancer)} until somebody logs in.`,
+        outages: balancer.isKnownAsApi ? [{ fault: 'proxy-freeze', span: 'until repaired' }] : [],
         correction: [
           ...requestCheck(balancer, first.name),
           ...(isScript ? [] : ['# In the instance:', 'track_script {', `  ${first.name}`, '}']),

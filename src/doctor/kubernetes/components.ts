@@ -2,6 +2,7 @@ import { type Invocation, written } from '../formats/command-line.js'
 import { booleanOf, known, placeOfSetting } from '../formats/setting.js'
 import { strayMistakes } from '../formats/strays.js'
 import { isLoopback } from '../formats/url.js'
+import { yamlMistake } from '../formats/yaml.js'
 import type { Rule } from '../program.js'
 import { etcdServers } from './etcd-servers.js'
 import { documentsOf, kubernetesReader, startsOf } from './reader.js'
@@ -14,15 +15,7 @@ const broken: Rule = {
   explanation: `The file is not valid YAML, or a word of the command belongs to no flag. Flags that were copied from a web page often begin
 with a typographic dash. A switch takes its value only after an equals sign.`,
   *check(site) {
-    for (const { config } of site.read(kubernetesReader))
-      if (config.syntaxError)
-        yield {
-          ...placeOfSetting(config.syntaxError),
-          message: `This is not valid YAML: ${config.syntaxError.value}.`,
-          consequence: 'The program that reads this file rejects it.',
-          harm: 'cannot-start',
-          correction: ['# Indent with spaces, and quote values that contain ": ".'],
-        }
+    for (const { config } of site.read(kubernetesReader)) if (config.syntaxError) yield yamlMistake(config.syntaxError)
     for (const start of startsOf(site)) yield* strayMistakes(start)
   },
 }

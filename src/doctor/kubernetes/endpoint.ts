@@ -2,7 +2,8 @@ import { formatAddress, parseAddress, parseCidr, within } from '../../base/ipv4.
 import { known, placeOfSetting } from '../formats/setting.js'
 import { isLoopback, isPlainOnNetwork, urlOf } from '../formats/url.js'
 import { placeOf, type Rule } from '../program.js'
-import { controlPlaneAddresses, controlPlaneLost, isLive } from './addresses.js'
+import { apiProxiesIn } from '../proxy/api-proxies.js'
+import { controlPlaneAddresses, controlPlaneLost, isLive, virtualIpsOf } from './addresses.js'
 import { documentsOf } from './reader.js'
 
 const endpointLine = 'controlPlaneEndpoint: api.example.com:6443'
@@ -15,7 +16,13 @@ const noEndpoint: Rule = {
 the first control plane and refuses to add another one. Set a name from the first day, even with one control plane.`,
   *check(site) {
     const machines = controlPlaneAddresses(site)
-    const names = documentsOf(site, 'InitConfiguration').map(({ document }) => document.get('nodeRegistration', 'name').text?.toLowerCase())
+    const virtual = virtualIpsOf(site)
+    const names = [
+      ...['InitConfiguration', 'JoinConfiguration']
+        .flatMap((kind) => documentsOf(site, kind))
+        .map(({ document }) => document.get('nodeRegistration', 'name').text),
+      ...apiProxiesIn(site).flatMap(({ proxy }) => (proxy.servers.length > 1 ? proxy.servers.map(({ address }) => address) : [])),
+    ].flatMap((name) => (name && !isLoopback(name) && !virtual.has(name) ? name.toLowerCase() : []))
     for (const { file, document } of documentsOf(site, 'ClusterConfiguration')) {
       const endpoint = document.get('controlPlaneEndpoint')
       const common = { outages: controlPlaneLost, correction: [endpointLine, endpointAdvice] }

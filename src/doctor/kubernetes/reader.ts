@@ -82,7 +82,7 @@ const read = (file: SourceFile, siblings: Siblings): KubernetesFile | undefined 
   if (isTemplate(file)) return void siblings.skip(file, undefined, templateReason)
   if (isVariables(file)) return { ...nothing, starts: startsInVariables(file) }
   const yaml = readYaml(file, siblings)
-  if (!yaml || yaml.error) return yaml?.error && { ...nothing, syntaxError: yaml.error }
+  if (!yaml) return undefined
   const containers = yaml.documents.flatMap((document) => containersOf(file, document))
   const documents = yaml.documents.filter(isWanted)
   const clusters = documents.filter((document) => document.get('kind').text === 'ClusterConfiguration')
@@ -90,6 +90,7 @@ const read = (file: SourceFile, siblings: Siblings): KubernetesFile | undefined 
     starts: [...containers.filter(({ program }) => component.test(program)), ...clusters.flatMap((one) => startsInKubeadm(file, one))],
     kubeVips: containers.filter(({ program }) => program === 'kube-vip'),
     documents,
+    ...(yaml.error && { syntaxError: yaml.error }),
   }
 }
 

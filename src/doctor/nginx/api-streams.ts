@@ -94,6 +94,7 @@ export const cluesOf = (route: Route): Clues => {
   const chooses = named(route.server?.block, 'proxy_pass')[0]?.values[0]?.startsWith('$') && route.upstream
   return {
     names: [backend],
+    serverAddresses: servers.map(({ address }) => address),
     serverPorts: servers.map(({ port }) => port),
     listenPorts: chooses ? [] : listeners.map(({ port }) => port),
     passesThrough: !endsTls(route),

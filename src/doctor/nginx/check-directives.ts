@@ -1,7 +1,8 @@
 import { nearestWord } from '../../base/nearest-word.js'
 import { endpointFault, splitEndpoint } from '../proxy/endpoint.js'
 import { hasPlaceholder } from '../proxy/placeholder.js'
-import { allIn, type Block, blocksNamed, type Directive, type NginxConfig, named, parameter, type Refusal } from './config.js'
+import type { Refusal } from '../proxy/rule.js'
+import { allIn, type Block, blocksNamed, type Directive, type NginxConfig, named, parameter } from './config.js'
 import { timeMs } from './tokens.js'
 
 const times = ['proxy_timeout', 'proxy_connect_timeout', 'proxy_next_upstream_timeout']

@@ -1,4 +1,5 @@
 import type { Position } from '../finding.js'
+import type { Refusal } from '../proxy/rule.js'
 
 export interface Directive {
   name: string
@@ -16,15 +17,6 @@ export interface Block {
   incomplete: boolean
   /** A template repeats some of its directives. */
   repeats: boolean
-}
-
-/** Something that nginx refuses. */
-export interface Refusal {
-  at: Position
-  /** A sentence without its full stop. */
-  message: string
-  /** The directive as it should be, or advice as a comment. */
-  correction: string
 }
 
 export interface NginxConfig {

@@ -1,8 +1,9 @@
 import { BeyondLimit, checkNesting, limits } from '../limits.js'
 import type { Reader, Siblings, SourceFile } from '../program.js'
 import { checkCount } from '../proxy/limits.js'
+import type { Refusal } from '../proxy/rule.js'
 import { checkDirectives } from './check-directives.js'
-import { type Block, blocksNamed, type Directive, type NginxConfig, named, type Refusal } from './config.js'
+import { type Block, blocksNamed, type Directive, type NginxConfig, named } from './config.js'
 import { type Token, tokensOf } from './tokens.js'
 
 const emptyBlock = (): Block => ({ directives: [], incomplete: false, repeats: false })

@@ -1,10 +1,11 @@
 import { connectWaitMs } from '../../config/outage/api-server.js'
 import { type Mistake, spanText } from '../finding.js'
-import type { Rule } from '../program.js'
+import { isLoopback } from '../formats/url.js'
+import type { Rule, Site, SourceFile } from '../program.js'
 import { editsOf, type Located } from '../proxy/correction.js'
-import { isLoopback } from '../proxy/endpoint.js'
 import { insecurePort } from '../proxy/insecure-port.js'
-import { servesInsecurePort } from '../proxy/recognise-api.js'
+import { servingInsecurePort } from '../proxy/recognise-api.js'
+import { refusalMistake, ruleForEach } from '../proxy/rule.js'
 import { idleRules, longConnectMs, seconds } from '../proxy/timeouts.js'
 import { apiRoutesOf, cluesOf, endsTls, type Route, routesOf, settingOf } from './api-streams.js'
 import { allIn, blocksNamed, named } from './config.js'
@@ -12,19 +13,16 @@ import { nginxReader } from './parse.js'
 
 type ServedRoute = Route & { server: NonNullable<Route['server']> }
 
+const servedRoutes = (site: Site): { file: SourceFile; route: ServedRoute }[] =>
+  site
+    .read(nginxReader)
+    .flatMap(({ file, config }) =>
+      apiRoutesOf(config).flatMap((route) => (route.server ? [{ file, route: { ...route, server: route.server } }] : [])),
+    )
+
 /** A rule that looks at one block `server` for the API at a time. */
-const serverRule = (rule: Omit<Rule, 'check'>, check: (route: ServedRoute) => Mistake | undefined): Rule => ({
-  id: `nginx/${rule.id}`,
-  title: rule.title,
-  explanation: rule.explanation,
-  check: (site) =>
-    site.read(nginxReader).flatMap(({ file, config }) =>
-      apiRoutesOf(config).flatMap((route) => {
-        const mistake = route.server && check({ ...route, server: route.server })
-        return mistake ? [{ host: file.host, ...mistake }] : []
-      }),
-    ),
-})
+const serverRule = (rule: Omit<Rule, 'check'>, check: (route: ServedRoute) => Mistake | undefined): Rule =>
+  ruleForEach('nginx', rule, servedRoutes, ({ route }) => check(route))
 
 /** Sets a directive in the block `server`, so that other servers keep their value. */
 const withSetting = (home: Located, { server }: ServedRoute, name: string, value: string): string[] => {
@@ -47,16 +45,7 @@ const broken: Rule = {
     'The rule checks braces, semicolons and quotes in the whole file, and the directives for proxies in `stream`. `nginx -t` on the ' +
     'balancer checks the rest.',
   check: (site) =>
-    site.read(nginxReader).flatMap(({ file, config }) =>
-      config.refusals.map((refusal) => ({
-        host: file.host,
-        at: refusal.at,
-        message: `${refusal.message}.`,
-        consequence: 'nginx does not start with this file. If it still runs with an earlier one, its next restart fails.',
-        harm: 'cannot-start' as const,
-        correction: refusal.correction.startsWith('#') ? [refusal.correction] : editsOf(refusal).replace(refusal, refusal.correction),
-      })),
-    ),
+    site.read(nginxReader).flatMap(({ file, config }) => config.refusals.map((refusal) => refusalMistake('nginx', file, refusal))),
 }
 
 const idle = idleRules.map((rule) =>
@@ -86,14 +75,14 @@ const connectTimeout = serverRule(
   },
   (route) => {
     const { connectMs } = route.summary
-    if (!(connectMs >= longConnectMs) || !hasSeveral(route)) return undefined
+    if (!(connectMs >= longConnectMs) || (!hasSeveral(route) && isLoopback(route.summary.servers[0]?.address ?? ''))) return undefined
     const line = settingOf(route, 'proxy_connect_timeout')
     const [home, wait] = [line ?? route.server, connectWaitMs(connectMs, 1)]
     return {
       at: home.at,
       message: line ? `proxy_connect_timeout is ${seconds(connectMs)}.` : `proxy_connect_timeout has its default of 60 s${unless(route)}.`,
       consequence: `If a control plane loses power, each connection that is sent there hangs for ${spanText(wait)}.`,
-      outages: !line && route.mayInherit ? [] : [{ fault: 'control-plane-power', span: wait }],
+      outages: (!line && route.mayInherit) || !hasSeveral(route) ? [] : [{ fault: 'control-plane-power', span: wait }],
       correction: withSetting(home, route, 'proxy_connect_timeout', '1s'),
     }
   },
@@ -154,8 +143,7 @@ const insecure: Rule = {
   id: 'nginx/insecure-port',
   check: (site) =>
     site.read(nginxReader).flatMap(({ file, config }) =>
-      routesOf(config)
-        .filter((route) => servesInsecurePort(cluesOf(route)))
+      servingInsecurePort(routesOf(config), cluesOf)
         .filter(({ summary }) => summary.listeners.some(({ address }) => !address || !isLoopback(address)))
         .map(({ summary: { at, backend } }) => ({
           host: file.host,

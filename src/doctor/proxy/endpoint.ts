@@ -21,8 +21,6 @@ export const listenAddress = (address: string): string | undefined => {
   return hasPlaceholder(address) ? undefined : address
 }
 
-export const isLoopback = (address: string): boolean => /^(127\.|localhost$|::1$)/.test(address)
-
 /** Why no program can use an address or port. Undefined if it can. */
 export const endpointFault = ({ address, port }: Endpoint): string | undefined => {
   if (port !== undefined && port > 65_535) return `${port} is not a port`

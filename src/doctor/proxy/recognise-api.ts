@@ -2,6 +2,7 @@
 export interface Clues {
   /** Its own name and those of its frontends. */
   names: readonly string[]
+  serverAddresses: readonly string[]
   serverPorts: readonly (number | undefined)[]
   listenPorts: readonly (number | undefined)[]
   /** False if the proxy ends TLS or reads HTTP. */
@@ -43,9 +44,17 @@ export const servingApi = <Backend>(backends: readonly Backend[], cluesOf: (back
   return certain.length > 0 ? certain : backends.filter((backend) => isLikely(cluesOf(backend)))
 }
 
-/** Whether a backend leads to the API server's former port without authentication. */
-export const servesInsecurePort = (clues: Clues): boolean =>
-  clues.serverPorts.length > 0 &&
-  clues.serverPorts.every((port) => port === 8080) &&
-  !named(clues, others) &&
-  named(clues, /kube|k8s/, /api|insecure/)
+/** The backends that lead to the API server's former port without authentication: by their name, or because they have the API's hosts. */
+export const servingInsecurePort = <Backend>(backends: readonly Backend[], cluesOf: (backend: Backend) => Clues): Backend[] => {
+  const hostsOf = ({ serverAddresses }: Clues): string => [...new Set(serverAddresses)].sort().join()
+  const apiHosts = new Set(servingApi(backends, cluesOf).map((backend) => hostsOf(cluesOf(backend))))
+  // Control planes that also run applications often serve those on port 8080, behind port 80.
+  const mayBeApplication = (clues: Clues): boolean =>
+    named(clues, /web|www|app|ui\b|nginx|tomcat|jenkins|rancher/) || (clues.listenPorts.includes(80) && !named(clues, /api|master/))
+  return backends.filter((backend) => {
+    const clues = cluesOf(backend)
+    if (clues.serverPorts.length === 0 || clues.serverPorts.some((port) => port !== 8080) || named(clues, others)) return false
+    if (named(clues, /kube|k8s/, /api|insecure/)) return true
+    return apiHosts.has(hostsOf(clues)) && named(clues, /kube|k8s|api|master|insecure|8080/) && !mayBeApplication(clues)
+  })
+}

@@ -1,9 +1,10 @@
 import { isIP } from 'node:net'
 import type { Mistake } from '../finding.js'
+import { isLoopback } from '../formats/url.js'
 import type { Rule, Site, SourceFile } from '../program.js'
 import { editsOf } from './correction.js'
-import { isLoopback } from './endpoint.js'
 import { hasPlaceholder } from './placeholder.js'
+import { ruleForEach } from './rule.js'
 import type { ApiProxy, ProxiedServer } from './summary.js'
 
 /** What haproxy and nginx supply for the rules that they share. */
@@ -23,15 +24,7 @@ const proxyRule = (
   kind: ProxyKind,
   rule: Omit<Rule, 'check'>,
   check: (proxy: ApiProxy, file: SourceFile, site: Site) => Mistake | undefined,
-): Rule => ({
-  ...rule,
-  id: `${kind.program}/${rule.id}`,
-  check: (site) =>
-    kind.proxies(site).flatMap(({ file, proxy }) => {
-      const mistake = check(proxy, file, site)
-      return mistake ? [{ host: file.host, ...mistake }] : []
-    }),
-})
+): Rule => ruleForEach(kind.program, rule, kind.proxies, ({ file, proxy }, site) => check(proxy, file, site))
 
 const oneBackend = (kind: ProxyKind): Rule =>
   proxyRule(

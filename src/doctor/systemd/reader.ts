@@ -12,11 +12,12 @@ interface Entry extends Setting {
 export interface Unit {
   /** The entries of [Service], followed by those of the drop-ins. */
   service: Entry[]
-  /** Lines with flags that continue no command, so that systemd ignores them. */
+  /** Lines with flags that continue no command, so that systemd ignores them. `start` has them, as it will after the correction. */
   lost: Setting[]
   /** Only a part of a unit that was not given. */
   isDropIn: boolean
-  start?: Invocation
+  /** `words` is the command with its variables replaced. */
+  start?: Invocation & { words: Setting[] }
   /** The drop-ins and environment files. */
   parts: SourceFile[]
 }
@@ -24,13 +25,18 @@ export interface Unit {
 /** The programs whose units the rules are about. */
 export const clusterPrograms = ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'kubelet', 'kube-proxy', 'haproxy']
 
+export const containerPrograms = /^(docker|podman|rkt|nerdctl|etcd-wrapper)$/
+
+/** A backslash or a remark at the end of a line that was meant to continue. */
+export const brokenEnd = /(\\[ \t]*(#.*)?|[ \t]#.*)$/
+
 /** systemd.syntax(7): a backslash at the very end continues a line, across comments. */
 const entriesOf = (file: SourceFile): Pick<Unit, 'service' | 'lost'> => {
   const [service, lost]: [Entry[], Setting[]] = [[], []]
   const lines = linesOf(file)
   const isComment = (text: string): boolean => /^\s*[#;]/.test(text)
   const continues = (text: string): boolean => text.endsWith('\\') && !text.endsWith('\\\\')
-  let section = ''
+  let [section, commandEnd] = ['', 0]
   for (let i = 0; i < lines.length; i++) {
     const line = i + 1
     let last = lines[i] ?? ''
@@ -46,7 +52,13 @@ const entriesOf = (file: SourceFile): Pick<Unit, 'service' | 'lost'> => {
     const [head, key] = /^(\w+)[ \t]*=[ \t]*/.exec(text) ?? []
     if (section !== 'Service') continue
     if (head && key) service.push({ key, value: text.slice(head.length), file, line })
-    else if (/^--\w/.test(text)) lost.push({ value: text, file, line })
+    else if (/^--\w/.test(text)) {
+      lost.push({ value: text, file, line })
+      const command = service.at(-1)
+      if (command?.key === 'ExecStart' && lost.length <= limits.includes)
+        command.value = `${command.value.replace(brokenEnd, '')}${' \n'.repeat(line - commandEnd)}${text}`
+    } else continue
+    commandEnd = line + text.split('\n').length - 1
   }
   return { service, lost }
 }
@@ -74,11 +86,12 @@ const expanded = (words: readonly Setting[], environment: ReadonlyMap<string, Va
   })
 }
 
-const startOf = (unit: Unit, siblings: Siblings): Invocation | undefined => {
+const startOf = (unit: Unit, siblings: Siblings): Unit['start'] => {
   const [command] = listOf(unit, 'ExecStart')
   if (!command) return undefined
   const words = wordsOf({ ...command, value: command.value.replace(/^[-+!:]+/, '') })
-  const matters = clusterPrograms.slice(0, -1).includes(commandOf(words).program)
+  const { program } = commandOf(words)
+  const matters = clusterPrograms.slice(0, -1).includes(program) || (containerPrograms.test(program) && /\betcd\b/.test(command.value))
   const environment = new Map<string, Variable>()
   for (const word of listOf(unit, 'Environment').flatMap(wordsOf)) {
     const [, name, value = ''] = /^(\w+)=(.*)$/s.exec(word.value) ?? []
@@ -93,10 +106,20 @@ const startOf = (unit: Unit, siblings: Siblings): Invocation | undefined => {
     if (unit.parts.push(...found) > limits.includes) throw new BeyondLimit(`it includes more than ${limits.includes} files`)
     for (const one of found) if (!isTemplate(one)) for (const [name, variable] of readEnvironmentFile(one)) environment.set(name, variable)
   }
-  const started = commandOf(expanded(words, environment))
+  const all = expanded(words, environment)
+  const started = commandOf(all)
   // A backslash with a space after it is the cause of lost lines, not a further mistake.
   const strays = unit.lost.length > 0 ? [] : started.strays
-  return { ...started, strays, isComplete: hasAll && started.isComplete, file: command.file, line: command.line, form: 'unit', environment }
+  return {
+    ...started,
+    words: all,
+    strays,
+    isComplete: hasAll && started.isComplete,
+    file: command.file,
+    line: command.line,
+    form: 'unit',
+    environment,
+  }
 }
 
 const dropInFolder = /\.service\.d\/[^/]+\.conf$/

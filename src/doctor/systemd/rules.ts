@@ -1,7 +1,10 @@
 import { nearestWord } from '../../base/nearest-word.js'
 import { linesOf, placeOfSetting } from '../formats/setting.js'
 import { type Program, placeOf, type Rule } from '../program.js'
-import { clusterPrograms, listOf, systemdReader } from './reader.js'
+import { brokenEnd, clusterPrograms, listOf, systemdReader } from './reader.js'
+
+/** More than any command has lines. */
+const mostLost = 100
 
 const lostFlags: Rule = {
   id: 'systemd/lost-flags',
@@ -9,21 +12,21 @@ const lostFlags: Rule = {
   explanation: `A command continues on the next line only if the backslash is the last character. After a missing backslash, a space behind
 it or an empty line, systemd ignores the remaining flags and only logs a warning.`,
   *check(site) {
-    for (const { config } of site.read(systemdReader)) {
-      const [lost] = config.lost
-      if (!lost || !config.start || !clusterPrograms.includes(config.start.program)) continue
-      const lines = linesOf(lost.file)
-      const before = lines.slice(0, lost.line - 1).findLastIndex((line) => !/^\s*([#;]|$)/.test(line))
-      const text = lines[before] ?? ''
-      const isGap = text.endsWith('\\')
-      yield {
-        ...placeOf(lost.file, before + 1),
-        message: `${isGap ? 'An empty line follows this one' : 'This line does not end with a backslash'}, so systemd ignores the flags from line ${lost.line} on.`,
-        consequence: `${config.start.program} cannot start with the settings of this file.`,
-        harm: 'cannot-start',
-        correction: [isGap ? '# Remove the empty line.' : `${text.trim().replace(/\\$/, '').trimEnd()} \\`],
+    for (const { config } of site.read(systemdReader))
+      for (const lost of config.lost.slice(0, mostLost)) {
+        if (!config.start || !clusterPrograms.includes(config.start.program)) continue
+        const lines = linesOf(lost.file)
+        const before = lines.slice(0, lost.line - 1).findLastIndex((line) => !/^\s*([#;]|$)/.test(line))
+        const text = lines[before] ?? ''
+        const isGap = text.endsWith('\\')
+        yield {
+          ...placeOf(lost.file, before + 1),
+          message: `${isGap ? 'An empty line follows this one' : 'This line does not end with a backslash'}, so systemd ignores the flags from line ${lost.line} on.`,
+          consequence: `${config.start.program} cannot start with the settings of this file.`,
+          harm: 'cannot-start',
+          correction: [isGap ? '# Remove the empty line.' : `${text.trim().replace(brokenEnd, '').trimEnd()} \\`],
+        }
       }
-    }
   },
 }
 

@@ -30,6 +30,8 @@ const check = '  option httpchk GET /readyz\n'
 const noTls: Edit = ['check-ssl verify none ', '']
 const last = (line: string): Edit => [/$/, `${line}\n`]
 
+const onEach = (port: number, end: string) => [1, 2, 3].map((n) => `  server s${n} 192.0.2.${n}:${port}${end}`).join('\n')
+
 const haproxy: [string, string, ...Edit[]][] = [
   ['a sound file', ''],
   ['CRLF', '', [/\n/g, '\r\n']],
@@ -99,6 +101,23 @@ const haproxy: [string, string, ...Edit[]][] = [
   ['mode http', 'http-mode:5!', ['mode tcp', 'mode http']],
   ['the PROXY protocol', 'proxy-protocol:16', ['.1:6443 check', '.1:6443 check send-proxy']],
   ['the insecure port', 'insecure-port:23!', last('listen k8s-http-api\n  bind :80\n  server a 192.0.2.1:8080')],
+  ['port 8080 of the API servers', 'insecure-port:23!', last(`listen masters\n  bind :9080\n${onEach(8080, '')}`)],
+  ['an application on the control planes', '', last(`listen k8s-web\n  bind :80\n${onEach(8080, '')}`)],
+  ['port 8080 of other machines', '', last('listen masters\n  bind :9080\n  server a 192.0.2.7:8080')],
+  [
+    'several mistakes in one line',
+    'idle-tiny:7! no-readiness:14! slow-detection:15! no-redispatch:13 throttled:15 proxy-protocol:15 sessions-kept:16',
+    ['httpchk GET /readyz', 'tcp-check'],
+    ['check-ssl verify none on-marked-down shutdown-sessions', 'inter 10s  fall 2 maxconn 250 slowstart 60s send-proxy'],
+    ['option redispatch', 'retries 0'],
+    [/1h/g, '9s'],
+  ],
+  [
+    'short timeouts for one section',
+    'idle-tiny:7!',
+    [/frontend api.*?\nbackend apiservers/s, 'listen apiservers\n  bind :8443'],
+    [/1h/g, '9s'],
+  ],
   ['open statistics', 'open-admin:27', last('listen stats\n  bind :9000\n  mode http\n  stats uri /\n  stats admin if TRUE')],
   ['a former keyword', 'outdated:7', ['timeout client', 'clitimeout']],
   ['no last line break', 'outdated:22', [/\n$/, '']],
@@ -134,6 +153,20 @@ const nginx: [string, string, ...Edit[]][] = [
   ['3 s', 'idle-tiny:12!', ['1h', '3']],
   ['the default idle timeout', 'idle-short:8', ['    proxy_timeout 1h;\n', '']],
   ['the default connect timeout', 'connect-timeout:8!', ['    proxy_connect_timeout 1s;\n', '']],
+  ['both default timeouts', 'connect-timeout:8! idle-short:8', [/ {4}proxy_(connect_)?timeout 1[sh];\n/g, '']],
+  [
+    'port 8080 of the API servers',
+    'insecure-port:3!',
+    [
+      'stream {',
+      `stream {\n  upstream masters {\n${onEach(8080, ';').replaceAll(/ s\d/g, '')}\n  }\n  server { listen 9080; proxy_pass masters; }`,
+    ],
+  ],
+  [
+    'one server and the default connect timeout',
+    'one-backend:4! connect-timeout:6',
+    [/ {4}(server 192.0.2.[23]:6443|proxy_connect_timeout 1s);\n/g, ''],
+  ],
   ['no next upstream', 'no-redispatch:13', ['1h;', '1h;\n    proxy_next_upstream off;']],
   ['servers that are down', 'one-backend:4!', ['2:6443', '2:6443 down'], ['3:6443', '3:6443 down']],
   ['an address in proxy_pass', 'one-backend:10!', ['pass apiservers', 'pass 192.0.2.1:6443']],

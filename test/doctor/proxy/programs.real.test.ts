@@ -26,21 +26,35 @@ it.each(cases)('$program agrees on $name', ({ program, text }) => {
   expect(accepts(program, text)).toBe(!findingsOf(text).some(({ rule }) => /broken|outdated/.test(rule)))
 })
 
+const followed = (text: string, correction: readonly string[]): string =>
+  corrected(text, correction)
+    .replace(/ADDRESS-?(\d?)/g, '192.0.2.10$1')
+    .replace('PORT', '6443')
+
 const withLines = cases.flatMap(({ program, name, text }) => {
   const findings = findingsOf(text)
   const isBroken = findings.some(({ rule }) => rule.endsWith('broken'))
   return findings
-    .filter(({ correction }) => correction.some((line) => /^# (Add after|Replace|Remove) line/.test(line)))
+    .filter(({ correction }) => correction.some((line) => /^# (Add after|Replace|Remove|Remove from) line/.test(line)))
     .filter(() => !isBroken || findings.length === 1)
     .map((finding) => ({ program, name, text, finding, rule: finding.rule }))
 })
 
 it.each(withLines)('the correction of $rule for $name loads and ends the finding', ({ program, text, finding }) => {
-  const after = corrected(text, finding.correction)
-    .replace(/ADDRESS-?(\d?)/g, '192.0.2.10$1')
-    .replace('PORT', '6443')
+  const after = followed(text, finding.correction)
   const rulesOf = (one: string) => findingsOf(one).map(({ rule }) => rule)
   expect(accepts(program, after), after).toBe(true)
   expect(rulesOf(after)).not.toContain(finding.rule)
   expect(findingsOf(after).filter(({ rule, severity }) => severity === 'error' && !rulesOf(text).includes(rule))).toEqual([])
+})
+
+const withSeveral = cases.filter(({ text }) => withLines.filter((one) => one.text === text).length > 1)
+
+it.each(withSeveral)('all corrections for $name work together in $program', ({ program, text }) => {
+  const after = followed(
+    text,
+    findingsOf(text).flatMap(({ correction }) => correction),
+  )
+  expect(accepts(program, after), after).toBe(true)
+  expect(findingsOf(after), after).toEqual([])
 })

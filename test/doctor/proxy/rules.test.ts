@@ -6,6 +6,10 @@ import { brief, cases, diagnose, findingsOf, sound } from './cases.js'
 
 it.each(cases)('$program: $name', ({ text, expected }) => {
   expect(brief(findingsOf(text))).toBe(expected)
+  for (const { correction } of findingsOf(text)) {
+    const headings = correction.filter((line) => line.startsWith('# Add after'))
+    expect(headings).toEqual([...new Set(headings)])
+  }
 })
 
 it.each(['haproxy-fast', 'haproxy-node-local', 'nginx-fast', 'nginx-colocated'])('finds the API, and no mistake, in our %s', (name) => {

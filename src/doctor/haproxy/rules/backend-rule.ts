@@ -1,10 +1,11 @@
 import type { Mistake } from '../../finding.js'
 import type { Rule, Site, SourceFile } from '../../program.js'
 import { editsOf, type Located } from '../../proxy/correction.js'
+import { ruleForEach } from '../../proxy/rule.js'
 import { type ApiBackend, apiBackendsOf } from '../api-backends.js'
-import { type Line, ownLines, type Section } from '../config.js'
+import { ownLines, type Section } from '../config.js'
 import { haproxyReader } from '../parse.js'
-import { lineWithout, optionsOn } from '../servers.js'
+import { optionsOn } from '../servers.js'
 
 export const certainBackends = (site: Site): { file: SourceFile; backend: ApiBackend }[] =>
   site.read(haproxyReader).flatMap(({ file, config }) =>
@@ -14,16 +15,8 @@ export const certainBackends = (site: Site): { file: SourceFile; backend: ApiBac
   )
 
 /** A rule that looks at one backend for the API at a time. */
-export const backendRule = (rule: Omit<Rule, 'check'>, check: (backend: ApiBackend) => Mistake | undefined): Rule => ({
-  id: `haproxy/${rule.id}`,
-  title: rule.title,
-  explanation: rule.explanation,
-  check: (site) =>
-    certainBackends(site).flatMap(({ file, backend }) => {
-      const mistake = check(backend)
-      return mistake ? [{ host: file.host, ...mistake }] : []
-    }),
-})
+export const backendRule = (rule: Omit<Rule, 'check'>, check: (backend: ApiBackend) => Mistake | undefined): Rule =>
+  ruleForEach('haproxy', rule, certainBackends, ({ backend }) => check(backend))
 
 /** Gives a section a setting, such as `timeout connect 1s`. It never changes `defaults`, on which other proxies depend. */
 export const withSetting = (home: Located, section: Section, keyword: string, value: string): string[] => {
@@ -32,10 +25,9 @@ export const withSetting = (home: Located, section: Section, keyword: string, va
 }
 
 /** Removes options from the servers of a section, so that a `default-server` at its top decides them. */
-export const withoutOptions = (home: Located, section: Section, names: readonly string[]): string[] =>
-  section.lines
-    .filter((line: Line) => optionsOn(line).some(({ name }) => names.includes(name)))
-    .flatMap((line) => {
-      const rest = lineWithout(line, names)
-      return rest === 'default-server' ? editsOf(home).remove(line) : editsOf(home).replace(line, rest)
-    })
+export const withoutOptions = (home: Located, { lines }: Pick<Section, 'lines'>, names: readonly string[]): string[] =>
+  lines.flatMap((line) => {
+    const found = optionsOn(line).filter(({ name }) => names.includes(name))
+    const written = found.map(({ index, value }) => line.raw.slice(index, index + (value === undefined ? 1 : 2)).join(' '))
+    return written.length > 0 ? editsOf(home).removeWords(line, written) : []
+  })

@@ -1,28 +1,17 @@
 import type { Rule } from '../../program.js'
-import { editsOf } from '../../proxy/correction.js'
-import type { Refusal } from '../config.js'
+import { refusalMistake } from '../../proxy/rule.js'
 import { haproxyReader } from '../parse.js'
-
-const correctionOf = (refusal: Refusal): string[] =>
-  refusal.correction.startsWith('#') ? [refusal.correction] : editsOf(refusal).replace(refusal, refusal.correction)
 
 const refusals = (rule: Omit<Rule, 'check'>, dependsOnVersion: boolean): Rule => ({
   ...rule,
   check: (site) =>
-    site.read(haproxyReader).flatMap(({ file, config }) =>
-      config.refusals
-        .filter(({ since }) => (since !== undefined) === dependsOnVersion)
-        .map((refusal) => ({
-          host: file.host,
-          at: refusal.at,
-          message: `${refusal.message}.`,
-          consequence: dependsOnVersion
-            ? `From version ${refusal.since} on, haproxy does not start with this file.`
-            : 'haproxy does not start with this file. If it still runs with an earlier one, its next restart fails.',
-          harm: dependsOnVersion ? undefined : ('cannot-start' as const),
-          correction: correctionOf(refusal),
-        })),
-    ),
+    site
+      .read(haproxyReader)
+      .flatMap(({ file, config }) =>
+        config.refusals
+          .filter(({ since }) => (since !== undefined) === dependsOnVersion)
+          .map((refusal) => refusalMistake('haproxy', file, refusal)),
+      ),
 })
 
 export const syntaxRules = [

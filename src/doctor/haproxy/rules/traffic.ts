@@ -1,13 +1,13 @@
+import { isLoopback } from '../../formats/url.js'
 import type { Rule } from '../../program.js'
 import { editsOf } from '../../proxy/correction.js'
-import { isLoopback } from '../../proxy/endpoint.js'
 import { insecurePort } from '../../proxy/insecure-port.js'
-import { servesInsecurePort } from '../../proxy/recognise-api.js'
+import { servingInsecurePort } from '../../proxy/recognise-api.js'
 import { idleRules, seconds } from '../../proxy/timeouts.js'
 import { apiBackendsOf, backendsOf, cluesOf, endsTls, listenersOf } from '../api-backends.js'
 import { isFrontend, modeOf, ownLines, setting } from '../config.js'
 import { haproxyReader } from '../parse.js'
-import { backendRule, withSetting } from './backend-rule.js'
+import { backendRule, withoutOptions, withSetting } from './backend-rule.js'
 
 const idle = idleRules.map((rule) =>
   backendRule(rule, ({ section, frontends, summary, idle: line }) => {
@@ -67,13 +67,15 @@ const proxyProtocol = backendRule(
     explanation: 'The API server does not know the PROXY protocol. It takes the header for a broken TLS handshake.',
   },
   ({ servers }) => {
-    const option = servers.flatMap(({ options }) => [...options.values()]).find(({ name }) => name.startsWith('send-proxy'))
+    const all = servers.flatMap(({ options }) => [...options.values()]).filter(({ name }) => name.startsWith('send-proxy'))
+    const [option] = all
     if (!option) return undefined
+    const [sending, names] = [[...new Set(all.map(({ line }) => line))], all.map(({ name }) => name)]
     return {
       at: option.line.at,
       message: `${option.name} sends a header that the API server does not understand.`,
       consequence: 'Unless the server is another proxy, every TLS handshake fails.',
-      correction: editsOf(option.line).replace(option.line, option.line.raw.toSpliced(option.index, 1).join(' ')),
+      correction: withoutOptions(option.line, { lines: sending }, names),
     }
   },
 )
@@ -83,7 +85,7 @@ const insecure: Rule = {
   id: 'haproxy/insecure-port',
   *check(site) {
     for (const { file, config } of site.read(haproxyReader))
-      for (const backend of backendsOf(config).filter((one) => servesInsecurePort(cluesOf(one)))) {
+      for (const backend of servingInsecurePort(backendsOf(config), cluesOf)) {
         const { section, frontends } = backend
         if (frontends.flatMap(listenersOf).every(({ address }) => address && isLoopback(address))) continue
         const names = [...new Set([...frontends, section])].map(({ kind, name }) => `${kind} ${name}`)

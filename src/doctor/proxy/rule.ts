@@ -1,0 +1,42 @@
+import type { Mistake, Position } from '../finding.js'
+import type { Rule, Site, SourceFile } from '../program.js'
+import { editsOf, joinAdditions } from './correction.js'
+
+/** A rule of a proxy that looks at one part of a file at a time, such as a backend. */
+export const ruleForEach = <Part extends { file: SourceFile }>(
+  program: string,
+  { id, title, explanation }: Omit<Rule, 'check'>,
+  partsOf: (site: Site) => readonly Part[],
+  check: (part: Part, site: Site) => Mistake | undefined,
+): Rule => ({
+  id: `${program}/${id}`,
+  title,
+  explanation,
+  check: (site) =>
+    partsOf(site).flatMap((part) => {
+      const mistake = check(part, site)
+      return mistake ? [{ host: part.file.host, ...mistake, correction: joinAdditions(mistake.correction) }] : []
+    }),
+})
+
+/** Why a proxy does not load a file. */
+export interface Refusal {
+  at: Position
+  /** A sentence without its full stop. */
+  message: string
+  /** The line as it should be, or advice as a comment. */
+  correction: string
+  /** The first version that refuses it, if older ones do not. */
+  since?: string | undefined
+}
+
+export const refusalMistake = (program: string, { host }: SourceFile, refusal: Refusal): Mistake => ({
+  host,
+  at: refusal.at,
+  message: `${refusal.message}.`,
+  consequence: refusal.since
+    ? `From version ${refusal.since} on, ${program} does not start with this file.`
+    : `${program} does not start with this file. If it still runs with an earlier one, its next restart fails.`,
+  harm: refusal.since ? undefined : 'cannot-start',
+  correction: refusal.correction.startsWith('#') ? [refusal.correction] : editsOf(refusal).replace(refusal, refusal.correction),
+})
