@@ -1,8 +1,9 @@
 import { posix } from 'node:path'
 import { versionOfProgram } from '../bundle/pins.js'
 import type { ExternalEtcd } from '../model/cluster.js'
-import { textOf } from '../model/survey.js'
+import { programOf, textOf } from '../model/survey.js'
 import { etcdPeerUrl } from '../render/etcd.js'
+import { pkiDir } from '../render/managed-file.js'
 import type { Draft } from './draft.js'
 import { fileOfFlag } from './flag-files.js'
 import { flagOf, type Manifest } from './manifest.js'
@@ -60,6 +61,16 @@ export const ownersEtcd = (draft: Draft, apiServers: readonly Manifest[]): Parti
       what: 'kube-apiserver reaches your own etcd on loopback, which leads elsewhere on every machine',
       next: 'write the addresses of all members in --etcd-servers',
     })
+  for (const host of draft.hosts.filter((one) => programOf(one, 'kubelet') && programOf(one, 'etcd')?.unit)) {
+    const refuse = (what: string, next: string): void => void draft.obstacles.push({ machine: host.name, what, next })
+    if (programOf(host, 'etcd')?.executable.startsWith('/usr/local/bin/'))
+      refuse('your etcd is in /usr/local/bin, where quorate installs its own', 'move it to another folder, and name that in its unit')
+    if (host.live.digests[`${pkiDir}/etcd/peer.crt`])
+      refuse(
+        `your etcd has its certificates in ${pkiDir}/etcd, so the removal of this machine would delete them and its data`,
+        'move the certificates of the member to another folder',
+      )
+  }
   draft.notes.push('etcd is no static pod of the control planes, so it stays yours: quorate neither changes nor restores it.')
   return {
     endpoints,

@@ -1,5 +1,7 @@
+import { ownProcessor } from '../base/processor.js'
 import { isSupported, supportedVersions } from '../config/versions.js'
 import { processOf, programOf, type Survey, type SurveyedHost } from '../model/survey.js'
+import { supportedSystems } from '../preflight/rules/system.js'
 import { pkiDir } from '../render/managed-file.js'
 import { type Draft, hostsWith, type Obstacle } from './draft.js'
 import { flaggedComponents } from './flag-files.js'
@@ -78,8 +80,17 @@ export const checkFoundation = (draft: Draft): string => {
     const node = survey.api?.nodes?.find(({ metadata }) => metadata.name === host.name)
     const { containerRuntimeVersion = 'containerd', kubeletVersion = version } = node?.status?.nodeInfo ?? {}
     const [runtime] = containerRuntimeVersion.split(':')
-    if (!/^(debian|ubuntu)\b/.test(host.live.os))
-      refuse(`it runs ${host.live.os}, and quorate installs on Debian and Ubuntu`, 'replace the machine')
+    const { os, processor } = host.live
+    const [system = '', release = ''] = os.split(' ')
+    const releases = supportedSystems[system]
+    if (!releases) refuse(`it runs ${os}, and quorate installs on Debian and Ubuntu`, 'replace the machine')
+    else if (Number.parseFloat(release) < Number(releases[0]))
+      refuse(`it runs ${os}, and quorate needs ${releases[0]} or later`, 'upgrade its operating system')
+    if (processor !== ownProcessor())
+      refuse(
+        `its processor is ${processor}, and this computer has the programs for ${ownProcessor()}`,
+        'run quorate on a computer with the processor type of all machines',
+      )
     if (runtime !== 'containerd')
       refuse(
         `its container runtime is ${runtimes[runtime] ?? runtime}, and quorate supports only containerd`,

@@ -1,8 +1,8 @@
 import { stringify } from 'yaml'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { timingOf } from '../config/timing.js'
-import type { Cluster } from '../model/cluster.js'
-import { nodeEndpointUrl } from './endpoint.js'
+import { type Cluster, controlPlanes, hasOnlyName } from '../model/cluster.js'
+import { endpointUrl, nodeEndpointUrl } from './endpoint.js'
 import { environmentList } from './environment.js'
 import { filesAnnotation } from './files-annotation.js'
 import { wantedKubeProxyConfiguration } from './kube-proxy.js'
@@ -23,9 +23,13 @@ const kubeconfig = (server: string): string =>
     users: [{ name: 'default', user: { tokenFile: `${secrets}/token` } }],
   })
 
+/** In an adopted cluster, kube-proxy also runs on nodes without quorate's proxy: those that the takeover has left out, or that kubeadm adds. */
+const serverOf = (cluster: Cluster): string =>
+  cluster.keep && controlPlanes(cluster).length === 1 && !hasOnlyName(cluster) ? endpointUrl(cluster) : nodeEndpointUrl(cluster)
+
 const files = (cluster: Cluster): Record<string, string> => ({
   'config.conf': stringify(wantedKubeProxyConfiguration(cluster), { compat: 'yaml-1.1' }),
-  'kubeconfig.conf': kubeconfig(nodeEndpointUrl(cluster)),
+  'kubeconfig.conf': kubeconfig(serverOf(cluster)),
 })
 
 const daemonSet = (cluster: Cluster): KubernetesObject => ({

@@ -351,6 +351,16 @@ describe('what a cluster file cannot express', () => {
     expect(found.join()).not.toContain('hunter2')
   })
 
+  it('includes other processors, old systems, and an etcd of the owner that quorate would replace', () => {
+    const it = kubeadmCluster()
+    Object.assign(it.host('w-1').live, { os: 'ubuntu 20.04', processor: 'riscv64' })
+    const plane = it.host('cp-1')
+    plane.files = plane.files.filter(({ path }) => !path.endsWith('/etcd.yaml'))
+    plane.live.processes.unshift(running('etcd', [], { unit: 'etcd.service', executable: '/usr/local/bin/etcd' }))
+    plane.live.digests['/etc/kubernetes/pki/etcd/peer.crt'] = 'digest'
+    expect(refusals(it.survey).join('\n')).toMatch(/ubuntu 20\.04.*riscv64.*etcd is in \/usr\/local\/bin.*etcd has its certificates/s)
+  })
+
   it('includes other versions, IPv6 and unknown pod subnets', () => {
     const it = kubeadmCluster()
     it.survey.api.version = 'v1.31.4'

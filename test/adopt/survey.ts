@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { parse, stringify } from 'yaml'
 import { flagsIn } from '../../src/adopt/draft.js'
+import { ownProcessor } from '../../src/base/processor.js'
 import type { Survey } from '../../src/model/survey.js'
 
 /** The output of `kubeadm init --dry-run` of v1.34.3 for cp-1 at 10.99.0.21, with the pod subnet 10.244.0.0/16. */
@@ -28,6 +29,7 @@ export const bareHost = (name: string, address: string) => ({
     login: { ssh: { user: 'root' } },
     hostname: name,
     os: 'debian 12',
+    processor: ownProcessor(),
     addresses: { eth0: [`${address}/24`] },
     processes: [],
     stopped: [],

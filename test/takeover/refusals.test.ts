@@ -19,13 +19,20 @@ const takeover = { v: 1, machines, objects: [] }
 /** `files`: what cp-2 has now. */
 const refusals = async (
   more,
-  { running = adopted, files = { [manifest]: 'found' }, etcd = '3.6.5', overwrite = false, kernel = '6.1.0', root = '' } = {},
+  {
+    running = adopted,
+    files = { [manifest]: 'found' },
+    etcd = '3.6.5',
+    overwrite = false,
+    kernel = '6.1.0',
+    host = 'cgroup cgroup2fs\n',
+  } = {},
 ) => {
   const digests = Object.entries(files).map(([path, text]) => `${sha256(text)}  ${path}\n`)
   return namesOf(
     await examineTakeover({
       baseline: baselineOf({ kind: 'apply' }, { cluster: running, ...more }, running),
-      target: { fleet: fakeFleet(adopted.machines, () => ({ stdout: `${digests.join('')}${root && `containerd-folder ${root}\n`}` })) },
+      target: { fleet: fakeFleet(adopted.machines, () => ({ stdout: digests.join('') + host })) },
       options: { overwrite },
       session: async () => ({
         ctx: {
@@ -74,9 +81,12 @@ it('gives kube-proxy the mode nftables only if every kernel supports it', async 
   expect(await refusals({ cluster: released }, { kernel: '5.10.0' })).toEqual(['kernel-too-old w-1'])
 })
 
-it('does not replace a containerd whose data is in another folder', async () => {
-  expect(await refusals({ takeover }, { root: '/data/containerd' })).toEqual([])
-  expect(await refusals({ cluster: released }, { root: '/data/containerd' })).toContain('containerd-folder-differs w-1')
+it('does not replace the programs of a node with cgroups v1, or with the data of containerd in another folder', async () => {
+  const host = 'cgroup tmpfs\ncontainerd-folder /data/containerd\n'
+  expect(await refusals({ takeover }, { host })).toEqual([])
+  expect(await refusals({ cluster: released }, { host })).toEqual(
+    expect.arrayContaining(['cgroup-version-1 w-1', 'containerd-folder-differs w-1']),
+  )
 })
 
 it('refuses keep for a new machine', async () => {

@@ -26,6 +26,13 @@ it('no pod is sent to the endpoint if pods bypass the load balancer', () => {
   expect(usesEndpoint({ ...adopted, keep: { podsBypassBalancer: true } })).toEqual([])
 })
 
+it('kube-proxy reaches a single control plane from a node that was left out', () => {
+  const machines = adopted.machines.filter(({ name }) => ['cp-1', 'w-1'].includes(name))
+  const endpoint = { address: pick(machines, 'cp-1').address, port: 6443 }
+  const objects = clusterObjects({ ...adopted, balancer: 'node-local', endpoint, machines })
+  expect(JSON.stringify(objects)).toContain(`server: https://${endpoint.address}:6443`)
+})
+
 it('the kubelets of many workers restart one after another', () => {
   const more = Array.from({ length: 9 }, (_, i) => ({ name: `x-${i}`, address: `10.99.0.${101 + i}`, roles: ['worker'], keep }))
   const cluster = { ...adopted, machines: [...adopted.machines, ...more] }

@@ -3,14 +3,14 @@ import { nodes } from '../../model/cluster.js'
 import { error, type Rule, warning } from '../rule.js'
 
 /** Names and versions as in os-release(5). */
-const supported: Readonly<Record<string, readonly string[]>> = {
+export const supportedSystems: Readonly<Record<string, readonly string[]>> = {
   debian: ['12', '13'],
   ubuntu: ['22.04', '24.04', '26.04'],
 }
 
 export const operatingSystem: Rule = (subject) => {
   const { os } = subject.facts
-  if (subject.allowUntestedOs || supported[os.id]?.includes(os.version)) return []
+  if (subject.allowUntestedOs || supportedSystems[os.id]?.includes(os.version)) return []
   return [error(subject, 'operating-system-unsupported', { os: os.name || os.id || 'an unknown system' })]
 }
 

@@ -1,9 +1,11 @@
 import { isOlderKernel } from '../../../base/kernel.js'
+import { pick } from '../../../machine/ssh-fleet.js'
 import { hasEtcdPod, nodes, sameMachine, withoutMachines } from '../../../model/cluster.js'
 import { keepsPrograms, keptMachines, releasedMachines } from '../../../model/kept.js'
 import { type Problem, problem } from '../../../model/problem.js'
 import { lookAtHost } from '../../../preflight/look.js'
-import { oldestKernel } from '../../../preflight/rules/system.js'
+import { containerdFolders } from '../../../preflight/rules/software.js'
+import { cgroups, oldestKernel } from '../../../preflight/rules/system.js'
 import { etcdImageOf } from '../../../render/kept.js'
 import { isNewer } from '../../../steps/newer-version.js'
 import { changedSinceAdoption } from '../../../steps/takeover/owners-files.js'
@@ -72,8 +74,8 @@ const olderKernels = async ({ baseline: { cluster, files, absent }, session }: C
     .map(({ machine, kernel }) => problem('kernel-too-old', { kernel, needs: oldestKernel.join('.') }, { machine }))
 }
 
-/** quorate's containerd would not find the images and containers of an adopted node in other folders. */
-const otherFolders = async ({
+/** What the preflight would have refused, and quorate's containerd and kubelet need. */
+const unfitNodes = async ({
   baseline: { cluster, files, absent },
   target: { fleet },
   options,
@@ -82,9 +84,9 @@ const otherFolders = async ({
   const released = running ? releasedMachines(running, withoutMachines(cluster, absent)) : []
   const found = released.map(async (spec): Promise<Problem[]> => {
     const look = { programs: packagedPrograms(cluster), isNew: false, signal: options.signal }
-    const { containerdFolders } = await lookAtHost(cluster, spec, fleet.machine(spec.name), look)
-    const folders = containerdFolders.join(' and ')
-    return folders ? [problem('containerd-folder-differs', { folders }, { machine: spec.name })] : []
+    const facts = await lookAtHost(cluster, spec, fleet.machine(spec.name), look)
+    const subject = { cluster, machine: pick(cluster.machines, spec.name), facts, processor: facts.processor, allowUntestedOs: true }
+    return [cgroups, containerdFolders].flatMap((rule) => rule(subject))
   })
   return (await Promise.all(found)).flat()
 }
@@ -110,7 +112,7 @@ export const examineTakeover = async (context: Context<PlanOptions>): Promise<Pr
     ...unhealthy(baseline),
     ...(await olderEtcd(context)),
     ...(await olderKernels(context)),
-    ...(await otherFolders(context)),
+    ...(await unfitNodes(context)),
     ...(await changedByHand(context)),
   ]
 }
