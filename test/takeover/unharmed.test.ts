@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { timingOf } from '../../src/config/timing.js'
 import { pick } from '../../src/machine/ssh-fleet.js'
+import { evictionBytes } from '../../src/operate/reconcile/eviction.js'
 import { expand } from '../../src/plan/expand.js'
 import { bootstrap } from '../../src/plan/phases.js'
 import { rollOut } from '../../src/plan/rollout.js'
@@ -31,6 +32,16 @@ it('kube-proxy reaches a single control plane from a node that was left out', ()
   const endpoint = { address: pick(machines, 'cp-1').address, port: 6443 }
   const objects = clusterObjects({ ...adopted, balancer: 'node-local', endpoint, machines })
   expect(JSON.stringify(objects)).toContain(`server: https://${endpoint.address}:6443`)
+})
+
+it.each([
+  [undefined, 15e9],
+  [{ evictionHard: { 'imagefs.available': '5%' } }, 10e9],
+  [{ evictionHard: { 'nodefs.available': '2Gi' }, mergeDefaultEvictionSettings: false }, 2 * 1024 ** 3],
+  [{ evictionSoft: { 'nodefs.available': '20%' } }, 20e9],
+])('an upload leaves the space that the kubelet needs with %j', async (config, bytes) => {
+  const machine = { exec: async () => ({ stdout: '100000000 1000\n' }) }
+  expect(await evictionBytes({ ...adopted, kubelet: { config } }, pick(adopted.machines, 'w-1'), machine, '/var')).toBeCloseTo(bytes)
 })
 
 it('the kubelets of many workers restart one after another', () => {

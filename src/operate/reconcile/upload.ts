@@ -24,6 +24,7 @@ import {
   uploadStamp,
 } from '../../steps/programs.js'
 import { adoptedStamp, stampPath } from '../../steps/stamp.js'
+import { evictionBytes } from './eviction.js'
 import { packageScript } from './install.js'
 
 const imageDir = '/var/lib/quorate/install'
@@ -76,20 +77,26 @@ const containerdDir = '/var/lib/containerd'
 /** containerd copies an archive to its store and unpacks it, before the archive is deleted. */
 const copiesInContainerd = 2
 /** Stays free, so that an etcd member on the same disk can write while the files arrive. */
-const reserveBytes = 1024 ** 3
+const leastReserve = 1024 ** 3
 
-/** Throws machine-disk-too-small if these files do not fit on the machine. */
-const requireSpaceFor = async (machine: Machine, programs: readonly string[], archives: readonly string[]): Promise<void> => {
+/** Throws machine-disk-too-small if these files do not fit on the machine. `evictsBelow`: the threshold of its kubelet, in bytes. */
+const requireSpaceFor = async (
+  machine: Machine,
+  programs: readonly string[],
+  archives: readonly string[],
+  evictsBelow = 0,
+): Promise<void> => {
+  const reserveBytes = Math.max(leastReserve, evictsBelow)
   const sizeOf = async (paths: readonly string[]): Promise<number> =>
     (await Promise.all(paths.map((path) => stat(path)))).reduce((sum, { size }) => sum + size, 0)
   const [ofPrograms, ofArchives] = [await sizeOf(programs), await sizeOf(archives)]
   if (ofPrograms + ofArchives > 0)
     await requireSpace(machine, {
-      [imageDir]: { bytes: ofPrograms + ofArchives, reserveBytes },
+      [imageDir]: { bytes: ofPrograms + ofArchives, reserveBytes: leastReserve },
       ...(ofArchives > 0 ? { [containerdDir]: { bytes: copiesInContainerd * ofArchives, reserveBytes } } : {}),
     })
   // This can be another disk, which other programs of the host need. On the same disk, the programs only move.
-  if (ofPrograms > 0) await requireSpace(machine, { '/usr/local': { bytes: ofPrograms, reserveBytes } })
+  if (ofPrograms > 0) await requireSpace(machine, { '/usr/local': { bytes: ofPrograms, reserveBytes: leastReserve } })
 }
 
 /**
@@ -145,6 +152,8 @@ export const uploader =
       machine,
       layerFiles,
       images.filter(({ digest }) => !nameOf(present, digest)).map((one) => one.archive),
+      // An adopted node can be nearly full, and all nodes get their files at once.
+      adopted !== undefined && isNode(part) ? await evictionBytes(cluster, spec, machine, containerdDir) : 0,
     )
     for (const path of programs) {
       report(basename(path))

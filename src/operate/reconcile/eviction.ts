@@ -1,0 +1,24 @@
+import { isMapping, type Mapping } from '../../base/merge.js'
+import type { Machine } from '../../machine/machine.js'
+import type { Cluster, MachineSpec } from '../../model/cluster.js'
+import { kubeletPartOf } from '../../render/kubelet-parts.js'
+
+const defaults = { 'nodefs.available': '10%', 'imagefs.available': '15%' }
+
+const bytesOf = (threshold: unknown, diskBytes: number): number => {
+  const [, number = '0', unit = '', binary] = /^([\d.]+)(%|[kKMGT])?(i)?$/.exec(String(threshold)) ?? []
+  // For the kubelet, 100% means no threshold.
+  if (unit === '%') return ((Number(number) % 100) / 100) * diskBytes
+  return Number(number) * (binary ? 1024 : 1000) ** (unit ? 'KMGT'.indexOf(unit.toUpperCase()) + 1 : 0)
+}
+
+/** The free space on the disk with this folder below which the kubelet evicts pods. */
+export const evictionBytes = async (cluster: Cluster, spec: MachineSpec, machine: Machine, folder: string): Promise<number> => {
+  const { stdout } = await machine.exec(['stat', '--file-system', '--format=%b %S', folder], { timeoutMs: 30_000, allowFailure: true })
+  const [blocks = 0, size = 0] = stdout.split(' ').map(Number)
+  const { evictionHard, evictionSoft, mergeDefaultEvictionSettings } = kubeletPartOf(cluster, spec).config
+  const given = (thresholds: unknown): Mapping => (isMapping(thresholds) ? thresholds : {})
+  const hard: Mapping = { ...(mergeDefaultEvictionSettings === false ? {} : defaults), ...given(evictionHard) }
+  const all = Object.keys(defaults).flatMap((signal) => [hard[signal], given(evictionSoft)[signal]])
+  return Math.max(...all.map((threshold) => bytesOf(threshold, blocks * size)))
+}
