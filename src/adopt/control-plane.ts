@@ -1,5 +1,6 @@
 import type { Mapping } from '../base/merge.js'
 import { defaults } from '../config/defaults.js'
+import { kubeadmConfigOf } from '../discover/endpoint.js'
 import { processOf } from '../model/survey.js'
 import { compact, type Draft, hostsWith } from './draft.js'
 import { ownersEtcd, stackedEtcd } from './etcd.js'
@@ -33,9 +34,28 @@ const checkApiServers = (draft: Draft, apiServers: readonly Manifest[]): void =>
         "has no cipher suite for ECDSA, which quorate's certificates use",
         'add TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256 to --tls-cipher-suites',
       )
+    const [prefix = '/registry', reconciler = 'lease'] = [flagOf(one, 'etcd-prefix'), flagOf(one, 'endpoint-reconciler-type')]
+    if (prefix !== (manifestOn(one.host, 'etcd') ? '/registry' : (flagOf(apiServers[0], 'etcd-prefix') ?? '/registry')))
+      refuse(`keeps its objects under ${prefix} in etcd, which a cluster file cannot say for this machine`, 'go on with kubeadm')
+    if (reconciler !== 'lease')
+      draft.notes.push(`quorate maintains the Service kubernetes, so --endpoint-reconciler-type=${reconciler} is left out.`)
     if (flagOf(one, 'service-node-port-range') !== flagOf(apiServers[0], 'service-node-port-range'))
       refuse(`has another --service-node-port-range than on ${apiServers[0]?.host.name}`, 'use the same on all control planes')
   }
+}
+
+/** Those that show in no static pod. */
+const checkKubeadmSettings = ({ survey, notes, obstacles }: Draft): void => {
+  const { certificateValidityPeriod = '8760h0m0s', encryptionAlgorithm = 'RSA-2048', featureGates } = kubeadmConfigOf(survey) ?? {}
+  if (certificateValidityPeriod !== '8760h0m0s' || !['RSA-2048', 'ECDSA-P256'].includes(encryptionAlgorithm))
+    notes.push(`New certificates have ECDSA-P256 keys and last a year, instead of ${encryptionAlgorithm} and ${certificateValidityPeriod}.`)
+  const { RootlessControlPlane, ...gates } = featureGates ?? {}
+  if (RootlessControlPlane)
+    obstacles.push({
+      what: 'the control plane does not run as root (RootlessControlPlane), so it could not read new keys',
+      next: 'turn that feature gate of kubeadm off',
+    })
+  if (compact(gates)) notes.push(`The feature gates of kubeadm itself are left out: ${Object.keys(gates).join(', ')}.`)
 }
 
 /** The settings in the static pods of all control planes. `name` is that of the cluster in its file. */
@@ -46,6 +66,7 @@ export const controlPlaneOf = (draft: Draft, name: string): ControlPlane => {
   const [domain] = planes.map((host) => processOf(host, 'kubelet')?.flags['cluster-domain'] ?? kubeletConfigOf(host)?.clusterDomain)
   const network = networkOf(draft, apiServers, controllers, domain)
   checkApiServers(draft, apiServers)
+  checkKubeadmSettings(draft)
 
   const isStacked = members.length > 0
   for (const one of isStacked ? apiServers : []) {

@@ -24,6 +24,19 @@ export const stackedEtcd = ({ survey, obstacles }: Draft, manifests: readonly Ma
     const what = `the etcd member ${name || '(not started)'} at ${peerUrls.join(', ')} is a learner, or does not have the name and the address of a control plane`
     obstacles.push({ what, next: 'remove the member with etcdctl, or join its machine again with kubeadm' })
   }
+  for (const { host } of manifests) {
+    const usual = [host.name, host.machine.address, 'localhost', '127.0.0.1', '::1', '0:0:0:0:0:0:0:1']
+    const names = host.live.certificates.flatMap(({ path, names }) => (/\/pki\/etcd\/(server|peer)\.crt$/.test(path) ? names : []))
+    const further = [...new Set(names)].filter((name) => !usual.includes(name)).join(', ')
+    const next =
+      'let its clients use the addresses of the members, and issue server.crt and peer.crt again without serverCertSANs and peerCertSANs'
+    if (further)
+      obstacles.push({
+        machine: host.name,
+        what: `the certificates of etcd are also valid for ${further}, and quorate's would not be`,
+        next,
+      })
+  }
   const versions = manifests.flatMap(({ host: { name: machine }, container: { image = '' } }) => {
     const facts = survey.etcd?.find((one) => one.machine === machine)
     const version = facts?.version
@@ -71,9 +84,11 @@ export const ownersEtcd = (draft: Draft, apiServers: readonly Manifest[]): Parti
         'move the certificates of the member to another folder',
       )
   }
+  const prefix = flagOf(first, 'etcd-prefix')
   draft.notes.push('etcd is no static pod of the control planes, so it stays yours: quorate neither changes nor restores it.')
   return {
     endpoints,
+    ...(prefix ? { prefix } : {}),
     caFile: copy('etcd-cafile', 'etcd-ca.crt'),
     certFile: copy('etcd-certfile', 'etcd-client.crt'),
     keyFile: copy('etcd-keyfile', 'etcd-client.key'),

@@ -64,7 +64,15 @@ export const kubeadmFlags = (pod: StaticPod, { name, address }: { name: string; 
         'requestheader-username-headers': 'X-Remote-User',
         'service-account-issuer': `https://kubernetes.default.svc.${dnsDomain}`,
       },
-      derived: [...Object.keys(etcdClientFiles), 'etcd-servers', 'bind-address', 'service-cluster-ip-range', 'service-node-port-range'],
+      derived: [
+        ...Object.keys(etcdClientFiles),
+        'etcd-servers',
+        'etcd-prefix',
+        'endpoint-reconciler-type',
+        'bind-address',
+        'service-cluster-ip-range',
+        'service-node-port-range',
+      ],
     },
     controllerManager: {
       fixed: {

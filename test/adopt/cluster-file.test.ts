@@ -205,6 +205,7 @@ describe('the cluster file for a cluster of kubeadm', () => {
     const it = kubeadmCluster(2)
     for (const host of it.survey.hosts) host.files = host.files.filter(({ path }) => !path.endsWith('/etcd.yaml'))
     it.replaceFlag('kube-apiserver', 'etcd-servers', 'https://10.99.0.41:2379,https://10.99.0.42:2379')
+    it.addFlags('kube-apiserver', '--etcd-prefix=/shop')
     const pem = (label: string) => `-----BEGIN ${label}-----\nAAAA\n-----END ${label}-----\n`
     for (const name of ['etcd/ca.crt', 'apiserver-etcd-client.crt']) it.addFile(`/etc/kubernetes/pki/${name}`, pem('CERTIFICATE'))
     it.addFile('/etc/kubernetes/pki/apiserver-etcd-client.key', pem('RSA PRIVATE KEY'))
@@ -217,7 +218,10 @@ describe('the cluster file for a cluster of kubeadm', () => {
       port: 443,
       extraNames: ['192.0.2.7', 'old.example.org'],
     })
-    expect(spec).toMatchObject({ balancer: 'external', etcd: { external: { keyFile: join(root, 'secret/etcd-client.key') } } })
+    expect(spec).toMatchObject({
+      balancer: 'external',
+      etcd: { external: { prefix: '/shop', keyFile: join(root, 'secret/etcd-client.key') } },
+    })
     expect(spec.machines[0].roles).toEqual(['control-plane'])
     expect(spec.keep.podsBypassBalancer).toBe(true)
     it.host('w-1').live.resolved['api.example.org'] = ['10.99.0.10', '10.99.0.9']
@@ -334,6 +338,9 @@ describe('what a cluster file cannot express', () => {
     it.editKubelet({ tlsCertFile: '/etc/ssl/node.crt' }, 'w-1')
     it.survey.etcd[1].version = '3.5.9'
     it.survey.api.deployments[0].spec.template.spec.nodeSelector = { dns: 'yes' }
+    it.host('cp-1').live.certificates.push({ path: '/etc/kubernetes/pki/etcd/server.crt', names: ['cp-1', '::1', 'etcd.example'] })
+    it.replaceFlag('kube-apiserver', 'etcd-prefix', '/other', 'cp-3')
+    it.survey.api.configMaps['kubeadm-config'].ClusterConfiguration += 'featureGates: { RootlessControlPlane: true }'
     const found = refusals(it.survey)
     for (const expected of [
       /^w-1: .*CRI-O/,
@@ -346,6 +353,9 @@ describe('what a cluster file cannot express', () => {
       /^w-1: .*tlsCertFile/,
       /^cp-2: .*etcd 3\.5\.9/,
       /coredns has other nodeSelector/,
+      /^cp-1: .*valid for etcd\.example,/,
+      /^cp-3: .*under \/other/,
+      /RootlessControlPlane/,
     ])
       expect(found).toContainEqual(expect.stringMatching(expected))
     expect(found.join()).not.toContain('hunter2')
