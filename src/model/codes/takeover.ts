@@ -5,7 +5,7 @@ export const takeoverCodes = {
   'takeover-unfinished': {
     title: 'Cluster is not taken over yet',
     message: '{cluster} must be taken over before {what}',
-    remedy: 'apply the file as quorate adopt wrote it: quorate apply FILE',
+    remedy: 'apply the file as adopt wrote it: quorate apply cluster.yaml',
     explain: `quorate adopt changes nothing on a cluster. The first quorate apply installs what other commands rely on, and restarts no pod of
 an application. If it was interrupted, the same command continues. Nothing was changed.`,
     exit: 1,
@@ -13,7 +13,7 @@ an application. If it was interrupted, the same command continues. Nothing was c
   'changed-since-adoption': {
     title: 'File was changed after quorate adopt',
     message: '{machine}: changed since quorate adopt: {files}',
-    remedy: 'run quorate adopt again, which writes a cluster file with the change. Or put it into your cluster file and add --overwrite',
+    remedy: 'run adopt again, which writes a cluster file with the change. Or put it into your cluster file and add --overwrite',
     explain: `quorate writes these files again from the cluster file, which does not have the change. With --overwrite, the changed files are set
 aside in /var/lib/quorate/set-aside.`,
     exit: 1,

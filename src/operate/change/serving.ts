@@ -121,7 +121,11 @@ export const servingOf = async (session: Session, interrupted: ReadonlySet<strin
     leads: [...leads],
     nodesFirst: nodesFirst([...kubelets.values()], cluster.kubernetesVersion, removesEntry(applied?.cluster, cluster)),
     ...(version ? { versionChange: version.back ? 'downgrade' : 'upgrade' } : {}),
-    newEntry: applied === undefined || !isServed(applied.cluster, cluster),
+    // An adopted node gets its own proxy only in its turn.
+    newEntry:
+      applied === undefined ||
+      (cluster.balancer === 'node-local' && Boolean(ctx.adopted?.machines.size)) ||
+      !isServed(applied.cluster, cluster),
     movedMembers: movedMembers(applied?.cluster, cluster),
   }
 }
