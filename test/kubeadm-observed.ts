@@ -26,10 +26,11 @@ interface Differences {
   /** Replaces programs of both balancers. */
   balancer?: ObservedMachine
   noLogin?: string
+  monitorGraceMs?: number
 }
 
 /** The default cluster as if a guide had built it: haproxy needs 20 to 30 s to notice a silent API server. */
-export const kubeadmObserved = ({ findings = [], balancer = {}, noLogin }: Differences = {}): Cluster => {
+export const kubeadmObserved = ({ findings = [], balancer = {}, noLogin, monitorGraceMs = 50_000 }: Differences = {}): Cluster => {
   const usual = timingOf(built)
   const backendCheck = { ...usual.backendCheck, intervalMs: 10_000, fastIntervalMs: 10_000, timeoutMs: 5000, fall: 2 }
   const machines = built.machines.map((one) => [one.name, one.name === noLogin ? { noLogin: 'refused' } : programsOf(one, balancer)])
@@ -38,7 +39,12 @@ export const kubeadmObserved = ({ findings = [], balancer = {}, noLogin }: Diffe
     observed: {
       at: '2026-01-01T00:00:00Z',
       named: ['root@cp-1'],
-      timing: { ...usual, backendCheck, etcd: { ...usual.etcd, silentMs: 0 } },
+      timing: {
+        ...usual,
+        backendCheck,
+        node: { ...usual.node, monitorGraceMs, leaseDurationMs: 40_000 },
+        etcd: { ...usual.etcd, silentMs: 0 },
+      },
       machines: Object.fromEntries(machines),
       findings,
     },

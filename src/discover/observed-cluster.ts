@@ -3,6 +3,7 @@ import { addressAt, parseCidr } from '../base/ipv4.js'
 import { defaults } from '../config/defaults.js'
 import { examine } from '../doctor/examine.js'
 import type { Finding } from '../doctor/finding.js'
+import { otherUsesOf } from '../doctor/keepalived/other-uses.js'
 import { instanceOn, proxyOn } from '../doctor/live/balancers.js'
 import { dnsPodsOf } from '../doctor/live/placement.js'
 import { addressesOf, apiServerOn, apiServersOf } from '../doctor/live/topology.js'
@@ -56,6 +57,12 @@ const memberOf = (survey: Survey, name: string, process?: SurveyedProcess): Obse
   }
 }
 
+const otherTrafficOn = ({ endpoint }: Survey, host: SurveyedHost): string | undefined =>
+  endpoint &&
+  otherUsesOf(host, { address: endpoint.address ?? endpoint.host, port: endpoint.port }).find((use) =>
+    /also (serves|holds)|virtual_server/.test(use),
+  )
+
 const machineOf = (survey: Survey, { name, address, roles }: MachineSpec, machines: readonly MachineSpec[]): ObservedMachine => {
   const host = survey.hosts.find((one) => one.name === name)
   if (!host) {
@@ -78,12 +85,14 @@ const machineOf = (survey: Survey, { name, address, roles }: MachineSpec, machin
     etcd: memberOf(survey, name, programOf(host, 'etcd')),
     proxy: roles.includes('balancer') ? proxyOf(survey, host, machines) : undefined,
     keepalived: keepalived && { ...startedBy(keepalived), config: keepalived.configs[0] ?? '' },
+    otherTraffic: roles.includes('balancer') ? otherTrafficOn(survey, host) : undefined,
   })
 }
 
-const findingOf = ({ rule, severity, host, at, message, consequence, outages = [] }: Finding): ObservedFinding =>
+const findingOf = ({ rule, severity, host, at, message, consequence, harm, outages = [] }: Finding): ObservedFinding =>
   defined<ObservedFinding>({
     ...{ rule, severity, host, at, message, consequence },
+    cannotStart: harm === 'cannot-start' ? true : undefined,
     faults: outages.map(({ fault }) => fault),
     outageMs: Object.fromEntries(outages.map(({ fault, span }) => [fault, span === 'until repaired' ? null : span.highMs])),
   })

@@ -1,5 +1,5 @@
 import type { FaultSpec } from '../faults/fault.js'
-import type { HostsNow } from '../faults/on-hosts.js'
+import { type HostsNow, nodesNotReady, nodesOutlastMs } from '../faults/on-hosts.js'
 import { chooseFaults, type Kernels, type Selection } from '../faults/table.js'
 import { zonesOf } from '../faults/victims.js'
 import type { Cluster } from '../model/cluster.js'
@@ -19,6 +19,8 @@ export interface DrillSelection extends Selection {
 export interface DrillPlan {
   steps: { spec: FaultSpec; planned: PlannedFault }[]
   leftOut: { id: string; title: string; because: string }[]
+  /** On hosts: the faults that run only because they were named, each with what speaks against it. */
+  risks: { id: string; because: string }[]
 }
 
 /** kubelet's default delays the restart of a container by up to five minutes. */
@@ -57,9 +59,12 @@ export const planDrill = (
     throw problemError('unknown-zone', { cluster: cluster.name, zone, known: zones.join(', ') || 'none' })
   const lasting = (spec: FaultSpec): string | undefined => {
     const { worstMs, formula } = predict(spec).headline
-    return worstMs === null ? `the outage would last until the revert (${formula})` : undefined
+    if (worstMs === null) return `the outage would last until the revert (${formula})`
+    // When an API server ends, kubelets connect to another one at once.
+    const isReset = spec.predicted === 'api-server-killed' || spec.predicted === 'api-server-stopped'
+    return !isReset && worstMs >= nodesOutlastMs(cluster) ? `the API can fail for so long that ${nodesNotReady}` : undefined
   }
-  const { faults, leftOut, problems } = chooseFaults(cluster, lab, selection, kernels, { ...now, lasting })
+  const { faults, leftOut, risks, problems } = chooseFaults(cluster, lab, selection, kernels, { ...now, lasting })
   if (problems.length > 0) throw new AggregateError(problems.map((one) => new ProblemError(one)))
   const round = (of: readonly FaultSpec[], n: number) =>
     of.flatMap((spec) =>
@@ -88,6 +93,7 @@ export const planDrill = (
         repeat: n,
       },
     })),
+    risks,
     leftOut: leftOut.map(({ fault: { id, title }, because }) => ({ id, title, because })),
   }
 }

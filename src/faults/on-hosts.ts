@@ -1,3 +1,4 @@
+import { timingOf } from '../config/timing.js'
 import { balancers, type Cluster, controlPlanes, etcdMachines, type MachineSpec, nodes, type Role, workers } from '../model/cluster.js'
 import { hasLogin } from '../model/condition.js'
 import type { FaultSpec, VictimRole } from './fault.js'
@@ -63,6 +64,9 @@ const failureInTheWay = (fault: FaultSpec, cluster: Cluster, { failing = [] }: H
   return failure && `the cluster may not survive it while the check ${failure.id} fails (${failure.evidence})`
 }
 
+const restarts = ({ mechanism }: FaultSpec): boolean =>
+  mechanism.kind === 'reboot' || (mechanism.kind === 'script' && ['kill-process', 'stop-unit'].includes(mechanism.script))
+
 /** Why a fault must not or cannot run on these hosts, not even on request. */
 export const obstacleOf = (fault: FaultSpec, cluster: Cluster, now: HostsNow): string | undefined => {
   if (fault.labOnly) return 'only machines made by quorate can be acted on from outside'
@@ -73,6 +77,8 @@ export const obstacleOf = (fault: FaultSpec, cluster: Cluster, now: HostsNow): s
     const without = names.filter((name) => now.lacking?.[name]?.includes(tool))
     if (without.length > 0) return `it needs the program ${tool}, which is missing on ${without.join(', ')}`
   }
+  const broken = cluster.observed?.findings.find(({ cannotStart, host = '' }) => cannotStart && names.includes(host))
+  if (broken && restarts(fault)) return `a program of ${broken.host} would not start again (the finding ${broken.rule} of quorate doctor)`
   return failureInTheWay(fault, cluster, now)
 }
 
@@ -83,6 +89,20 @@ const takesDns = (fault: FaultSpec, cluster: Cluster, { dns = [] }: HostsNow): s
   return takesMachine || fault.victim.endsWith('CoreDNS') ? `applications would lose DNS, which runs only on ${only}` : undefined
 }
 
+const takesOtherTraffic = (fault: FaultSpec, cluster: Cluster): string | undefined => {
+  if (fault.category === 'process' && roleOfVictim[fault.victim] !== 'balancer') return undefined
+  const [use] = candidatesOf(fault, cluster).flatMap(({ name }) => cluster.observed?.machines[name]?.otherTraffic ?? [])
+  return use && `it also interrupts other traffic, because ${use}`
+}
+
+/** A node renews its lease after a quarter of its duration, so that much of the grace period may be over when the API fails. */
+export const nodesOutlastMs = (cluster: Cluster): number => {
+  const { monitorGraceMs, leaseDurationMs } = timingOf(cluster).node
+  return monitorGraceMs - leaseDurationMs / 4
+}
+
+export const nodesNotReady = 'nodes could become NotReady, and their pods would leave their Services'
+
 /** Why users would suffer from a fault on these hosts, or why it may need a repair by hand. Then it runs only on request. */
 export const harmOf = (fault: FaultSpec, cluster: Cluster, now: HostsNow): string | undefined => {
   const { namedOnHosts, victim } = fault
@@ -90,5 +110,5 @@ export const harmOf = (fault: FaultSpec, cluster: Cluster, now: HostsNow): strin
   if (declared) return declared
   if (victim === 'virtual IP holder' && balancers(cluster).length < 2)
     return 'the cluster does not survive it, because it has only one balancer'
-  return takesDns(fault, cluster, now)
+  return takesOtherTraffic(fault, cluster) ?? takesDns(fault, cluster, now)
 }

@@ -56,6 +56,8 @@ export interface Chosen {
   faults: FaultSpec[]
   /** Excluded faults and the reasons, so that a report cannot suggest that they were drilled. */
   leftOut: { fault: FaultSpec; because: string }[]
+  /** On hosts: the faults that run only because they were named. */
+  risks: { id: string; because: string }[]
   problems: Problem[]
 }
 
@@ -74,17 +76,20 @@ const riskyCategories: readonly string[] = ['storage', 'overload', 'machine']
 
 /** What decides on hosts, beside the cluster itself. */
 export interface OnHosts extends HostsNow {
-  /** Why the outage would last until the fault is reverted. Undefined if it ends by itself. */
+  /** Why the predicted outage is too long for a cluster with users. Undefined if it is not. */
   lasting?: (fault: FaultSpec) => string | undefined
 }
+
+const riskOf = (fault: FaultSpec, cluster: Cluster, hosts: OnHosts): string | undefined =>
+  fault.control ? undefined : (harmOf(fault, cluster, hosts) ?? hosts.lasting?.(fault))
 
 const reasonOnHosts = (fault: FaultSpec, cluster: Cluster, { only = [], loseQuorum }: Selection, hosts: OnHosts): string | undefined => {
   const obstacle = obstacleOf(fault, cluster, hosts)
   if (obstacle || only.includes(fault.id)) return obstacle
   if (fault.id === 'quorum-lost')
     return loseQuorum ? undefined : 'the API would reject all writes; on hosts, it runs only with --lose-quorum'
-  if (fault.control || (only.includes(fault.category) && riskyCategories.includes(fault.category))) return undefined
-  const harm = harmOf(fault, cluster, hosts) ?? hosts.lasting?.(fault)
+  if (only.includes(fault.category) && riskyCategories.includes(fault.category)) return undefined
+  const harm = riskOf(fault, cluster, hosts)
   return harm && `${harm}; on hosts, it runs only if --only names it`
 }
 
@@ -99,7 +104,7 @@ export const chooseFaults = (cluster: Cluster, lab: boolean, selection: Selectio
     if (control) return !lab || id !== 'probe-path-cut' || only.includes(id)
     return only.length > 0 ? only.includes(id) || only.includes(category) : profile === 'full' || quickFaults.includes(id)
   }
-  const chosen: Chosen = { faults: [], leftOut: [], problems }
+  const chosen: Chosen = { faults: [], leftOut: [], risks: [], problems }
   for (const fault of faultTable.filter(isSelected)) {
     const because =
       lackOf([fault.requires, ...(fault.alsoRequires ?? [])], cluster) ??
@@ -107,6 +112,8 @@ export const chooseFaults = (cluster: Cluster, lab: boolean, selection: Selectio
       lackOfKernel(fault, cluster, kernels)
     if (because) chosen.leftOut.push({ fault, because })
     else chosen.faults.push(fault)
+    const risk = lab || because ? undefined : riskOf(fault, cluster, hosts)
+    if (risk) chosen.risks.push({ id: fault.id, because: risk })
   }
   return chosen
 }

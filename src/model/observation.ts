@@ -37,6 +37,8 @@ export interface ObservedMachine {
   etcd?: StartedBy & { name: string; clientUrl: string; peerUrl: string; dataDir: string }
   proxy?: ObservedProxy
   keepalived?: StartedBy & { config: string }
+  /** What its proxy or keepalived serves besides the API: "keepalived also holds 192.0.2.20". */
+  otherTraffic?: string
 }
 
 /** A finding of `quorate doctor`, as far as a report needs it. */
@@ -47,6 +49,8 @@ export interface ObservedFinding {
   at?: { file: string; line: number }
   message: string
   consequence: string
+  /** The program would not start again with its files. */
+  cannotStart?: true
   /** The faults of a drill that show it. */
   faults: string[]
   /** The longest outage by fault; null = until repaired. */

@@ -29,7 +29,7 @@ const anything: unknown = new Proxy(() => undefined, {
 /** Results of functions whose callers calculate with them. */
 const results: Record<string, unknown> = {
   checkCis: { summary: {}, controls: [] },
-  planFaults: { cluster: demo, lab: false, plan: { steps: [], leftOut: [] } },
+  planFaults: { cluster: demo, lab: false, plan: { steps: [], leftOut: [], risks: [] } },
   initText: 'kind: Cluster',
   planUpgrade: { from: 'v1.36.3', to: 'v1.37.3', continues: false, plan: { v: 1, cluster: 'demo', stages: [], steps: [], batches: [] } },
   listSetAside: {

@@ -22,8 +22,9 @@ import { FakeEnvironment } from './support/fake-environment.js'
 const own = defaultCluster()
 
 const planOf = (cluster: Cluster, select: DrillSelection = {}, now: HostsNow = {}) => {
-  const { steps, leftOut } = planDrill(cluster, false, select, (spec) => predictFault(spec, cluster), {}, now)
+  const { steps, leftOut, risks } = planDrill(cluster, false, select, (spec) => predictFault(spec, cluster), {}, now)
   return {
+    risks,
     ids: steps.map(({ spec }) => spec.id),
     step: (id: string) => steps.find(({ spec }) => spec.id === id),
     why: (id: string) => leftOut.find((one) => one.id === id)?.because,
@@ -95,10 +96,33 @@ describe('the faults of an observed cluster', () => {
     expect(planOf(cluster, { only: ['proxy-freeze'] }).step('proxy-freeze')?.spec.holdMs).toBe(20_000)
   })
 
+  it('spare a balancer that also serves applications, and say why if it is named', () => {
+    const cluster = kubeadmObserved({ balancer: { otherTraffic: 'keepalived also holds 10.99.0.80' } })
+    for (const id of ['proxy-kill', 'keepalived-stop', 'holder-isolated', 'vrrp-cut'])
+      expect(planOf(cluster).why(id)).toContain('10.99.0.80')
+    expect(planOf(cluster).ids).toContain('apiserver-kill')
+    expect(planOf(cluster, { only: ['proxy-kill'] }).risks).toEqual([{ id: 'proxy-kill', because: expect.stringContaining('10.99.0.80') }])
+  })
+
+  it('take no pod out of its Service', () => {
+    const impatient = planOf(kubeadmObserved({ monitorGraceMs: 20_000 }))
+    for (const id of ['workers-cut', 'apiserver-freeze', 'control-plane-isolated']) {
+      expect(impatient.why(id)).toContain('NotReady')
+      expect(planOf(kubeadmObserved()).ids).toContain(id)
+    }
+    expect(impatient.why('kubelet-stop')).toContain('readiness probe')
+  })
+
+  it('never end a program that could not start again', () => {
+    const findings = [{ ...finding('haproxy/cannot-bind', 'none', 0), cannotStart: true as const }]
+    const { ids } = planOf(kubeadmObserved({ findings }), { only: ['proxy-kill', 'proxy-stop', 'proxy-freeze', 'holder-reboot'] })
+    expect(ids).toEqual(['no-fault', 'proxy-freeze', 'probe-path-cut'])
+  })
+
   it('share the findings about the same kind of loss', () => {
-    const { step } = planOf(kubeadmObserved({ findings: [finding('haproxy/slow-check', 'control-plane-power', 41_000)] }))
+    const { step } = planOf(kubeadmObserved({ findings: [finding('haproxy/slow-check', 'control-plane-power', 35_000)] }))
     expect(step('control-plane-isolated')?.planned).toMatchObject({
-      predicted: { worstMs: 41_000 },
+      predicted: { worstMs: 35_000 },
       findings: [{ rule: 'haproxy/slow-check' }],
     })
     expect(step('proxy-kill')?.planned.findings).toBeUndefined()

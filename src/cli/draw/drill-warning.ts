@@ -27,7 +27,7 @@ const temporaryOf = (steps: readonly Step[]): string[] => [
 ]
 
 /** What a drill does to existing hosts and their users, before it is confirmed. */
-export const drillWarning = (cluster: Cluster, { steps, leftOut }: DrillPlan): string[] => {
+export const drillWarning = (cluster: Cluster, { steps, leftOut, risks }: DrillPlan): string[] => {
   const once = [...new Map(steps.map((step) => [step.spec.id, step])).values()]
   const met = new Set(once.flatMap(({ spec }) => candidatesOf(spec, cluster).map(({ name }) => name)))
   const machines = cluster.machines.flatMap(({ name, address }) => (met.has(name) ? [`${name} ${address}`] : []))
@@ -37,14 +37,13 @@ export const drillWarning = (cluster: Cluster, { steps, leftOut }: DrillPlan): s
   })
   const lasting = once.filter(({ spec, planned }) => spec.victim !== 'nothing' && planned.predicted.worstMs === null)
   const named = lasting.map(({ spec }) => `${spec.id} (${Math.round(spec.holdMs / 1000)} s)`)
-  const sharesProxy = cluster.observed && once.some(({ spec }) => spec.victim === 'virtual IP holder')
   return [
     machines.length > 0 ? `This drill injects faults on these hosts: ${machines.join(', ')}` : 'This drill injects no fault on any host.',
     ...(named.length > 0 ? [`Expect an outage for users until these faults are reverted: ${named.join(', ')}`] : []),
-    ...(sharesProxy ? ['Other traffic through the same balancers, for example to an ingress, is interrupted with that of the API.'] : []),
     '',
     ...table(['FAULT', 'TARGET', 'ACTIVE FOR UP TO', 'OUTAGE OF THE API'], rows).trimEnd().split('\n'),
     '',
+    ...(risks.length > 0 ? ['Only because --only names them:', ...leftOutLines(risks).map((line) => `  ${line}`), ''] : []),
     ...(leftOut.length > 0 ? ['Left out:', ...leftOutLines(leftOut).map((line) => `  ${line}`), ''] : []),
     'It creates the following, and removes it afterwards. If it is killed, quorate heal removes it.',
     ...temporaryOf(once).map((line) => `  ${line}`),

@@ -14,6 +14,7 @@ import {
 } from '../conditions.js'
 import type { FaultContext, FaultSpec } from '../fault.js'
 import { tableOf } from '../inject/names.js'
+import { nodesNotReady, nodesOutlastMs } from '../on-hosts.js'
 import { nothing, wholeMachines } from '../what-is-lost.js'
 
 /** Packets to drop, as matches of nftables; `all` matches every packet. */
@@ -170,6 +171,8 @@ export const networkFaults: readonly FaultSpec[] = [
   }),
   fault({
     id: 'workers-cut',
+    // The cut, and the time until TCP repeats what was lost.
+    namedOnHosts: (cluster) => (nodesOutlastMs(cluster) < 20_000 ? nodesNotReady : undefined),
     title: 'Workers cut off from the endpoint',
     description: 'Their nodes cannot report their state. Their pods must keep running and must not be evicted immediately.',
     victim: 'every worker',

@@ -1,3 +1,4 @@
+import { compareVersions } from '../../config/version-change.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Condition } from '../../model/condition.js'
 import { hasCoredns, hasKubeProxy } from '../../model/node.js'
@@ -17,10 +18,17 @@ const withKubeProxy: Condition = {
 const ownUnit = ({ observed, machines }: Cluster): string | undefined =>
   observed || machines.some(({ keep }) => keep) ? 'with some systemd units, all containers of the node end with containerd' : undefined
 
+/** Before 1.35, a kubelet that starts marks running containers as not ready. The owner's kubelets can be older than the cluster. */
+const forgetsReadiness = ({ observed, machines, kubernetesVersion }: Cluster): string | undefined =>
+  observed || machines.some(({ keep }) => keep) || compareVersions(kubernetesVersion, 'v1.35.0') < 0
+    ? 'pods can leave their Services until their next readiness probe'
+    : undefined
+
 /** Programs of nodes, and DNS. */
 export const nodeFaults: readonly FaultSpec[] = [
   programFault({
     id: 'kubelet-stop',
+    namedOnHosts: forgetsReadiness,
     title: 'kubelet of a worker stopped',
     description: 'Its node becomes NotReady, but its pods keep serving.',
     victim: 'worker',
