@@ -36,6 +36,19 @@ const withoutKeptField = (text: string, field: string): string => {
   return without(text, keep.items.length === 1 ? cutOf(text, spec, 'keep') : cutOf(text, keep, field))
 }
 
-/** Removes what an upgrade ends: the programs that the machines keep, the mode of kube-proxy, and the unverified kubelets. */
-export const withoutKeptPrograms = (text: string): string =>
-  ['kubeProxy', 'unverifiedKubelets'].reduce(withoutKeptField, withoutMachineKeep(text))
+/** Gives the kept image of kube-proxy the tag of a version. */
+const withProxyVersion = (text: string, version: string): string => {
+  const image = parseDocument(text).getIn(['spec', 'keep', 'kubeProxy', 'image'], true)
+  if (!isScalar(image) || !image.range || String(image.value).endsWith(`:${version}`)) return text
+  const name = String(image.value).replace(/(:[^:/@]+)?(@.*)?$/, '')
+  return `${text.slice(0, image.range[0])}"${name}:${version}"${text.slice(image.range[1])}`
+}
+
+/**
+ * Removes what an upgrade ends: the programs that the machines keep, the unverified kubelets, and the mode of kube-proxy. With `proxyVersion`,
+ * kube-proxy keeps its mode and gets that version.
+ */
+export const withoutKeptPrograms = (text: string, proxyVersion?: string): string => {
+  const rest = withoutKeptField(withoutMachineKeep(text), 'unverifiedKubelets')
+  return proxyVersion ? withProxyVersion(rest, proxyVersion) : withoutKeptField(rest, 'kubeProxy')
+}

@@ -265,7 +265,11 @@ const effects: Record<string, Effect> = {
   'spec.keep.overlappingSubnets': {
     value: true,
     text: '10.96.0.0/12',
-    with: { 'spec.network.serviceSubnet': '10.96.0.0/12', 'spec.loadBalancer': undefined },
+    with: {
+      'spec.network.serviceSubnet': '10.96.0.0/12',
+      'spec.keep.kubeProxy': { mode: 'iptables', image: 'my/proxy:v1' },
+      'spec.loadBalancer': undefined,
+    },
   },
   'spec.keep.apiOnAllAddresses': { value: true, text: '--bind-address=0.0.0.0', with: { 'spec.endpoint.port': 8443 } },
   'spec.keep.podsBypassBalancer': { value: true, text: 'endpoint-reconciler-type', removes: true },

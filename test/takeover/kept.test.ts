@@ -9,6 +9,7 @@ import { timingOf } from '../../src/config/timing.js'
 import { toYaml } from '../../src/config/to-yaml.js'
 import { fakeFleet } from '../../src/machine/fake.js'
 import { pick } from '../../src/machine/ssh-fleet.js'
+import { keepsPrograms } from '../../src/model/kept.js'
 import { targetOf } from '../../src/operate/access/place.js'
 import { partsOf } from '../../src/operate/reconcile/parts.js'
 import { uploader } from '../../src/operate/reconcile/upload.js'
@@ -101,6 +102,17 @@ describe('the end of keep in a cluster file', () => {
     const staying = { corefile: true, etcdImage: 'etcd:3.6.100' }
     const text = toYaml({ ...adopted, keep: { ...adopted.keep, ...staying, unverifiedKubelets: true } })
     expect(load(withoutKeptPrograms(text)).keep).toEqual(staying)
+  })
+
+  it('never gives kube-proxy the mode nftables if the machines are in the subnet of Services', () => {
+    const kept = { overlappingSubnets: true, kubeProxy: { mode: 'iptables', image: 'mirror:5000/kube-proxy:v1.34.3' } }
+    const text = toYaml({ ...adopted, network: { ...adopted.network, serviceSubnet: '10.96.0.0/12' }, keep: kept })
+    expect(loadCluster(withoutKeptPrograms(text), 'prod.yaml').problems).toMatchObject([
+      { severity: 'error', at: { path: 'spec.keep.overlappingSubnets' } },
+    ])
+    const { cluster } = loadCluster(withoutKeptPrograms(text, 'v1.35.1'), 'prod.yaml')
+    expect(cluster.keep.kubeProxy).toEqual({ mode: 'iptables', image: 'mirror:5000/kube-proxy:v1.35.1' })
+    expect(keepsPrograms(cluster)).toBe(false)
   })
 
   it.each([

@@ -74,6 +74,9 @@ it('replaces kept programs only after the takeover, and changes the version only
   const running = { ...adopted, kubernetesVersion: 'v1.36.3' }
   expect(await refusals({ cluster: adopted }, { running })).toEqual(['kept-programs-outdated'])
   expect(await refusals({ cluster: released }, { running })).toEqual([])
+  const withProxy = (image) => ({ cluster: { ...released, keep: { kubeProxy: { mode: 'iptables', image } } } })
+  expect(await refusals(withProxy('kube-proxy:v1.36.3'), { running })).toEqual(['kept-programs-outdated'])
+  expect(await refusals(withProxy(`kube-proxy:${released.kubernetesVersion}`), { running })).toEqual([])
 })
 
 it('gives kube-proxy the mode nftables only if every kernel supports it', async () => {

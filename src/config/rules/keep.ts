@@ -1,3 +1,4 @@
+import { needsKeptProxy } from '../../model/kept.js'
 import { hasCoredns, hasKubeProxy } from '../../model/node.js'
 import { badValue, withoutEffect } from './components.js'
 import { machinePath, type Rule } from './rule.js'
@@ -10,6 +11,15 @@ export const keptParts: Rule = ({ cluster }) => {
   return [
     ...forwards.map((field) => withoutEffect(['spec', 'dns', field], 'with spec.keep.corefile, you edit the ConfigMap coredns yourself')),
     ...(keep.kubeProxy && !hasKubeProxy(cluster) ? [withoutEffect(['spec', 'keep', 'kubeProxy'], 'kube-proxy is not enabled')] : []),
+    ...(keep.overlappingSubnets && !keep.kubeProxy && needsKeptProxy(cluster)
+      ? [
+          badValue(
+            ['spec', 'keep', 'overlappingSubnets'],
+            true,
+            'spec.keep.kubeProxy too: with nftables, kube-proxy would drop all traffic to the machines',
+          ),
+        ]
+      : []),
     ...machines.flatMap(({ keep, roles }, i) =>
       keep && !isNode(roles) ? [withoutEffect(machinePath(i, 'keep'), 'the machine is no node')] : [],
     ),

@@ -32,7 +32,10 @@ export const keepSettings = {
           mode: z.enum(['iptables', 'ipvs']).meta({ description: 'The mode of kube-proxy, instead of nftables.' }),
           image: text('An image of kube-proxy that has the programs for this mode. New nodes pull it.'),
         })
-        .meta({ description: 'kube-proxy keeps its mode and its image. quorate upgrade ends this.' })
+        .meta({
+          description:
+            'kube-proxy keeps its mode and its image. quorate upgrade ends this, unless the subnet of Services overlaps that of the machines.',
+        })
         .optional(),
       etcdImage: z
         .string()

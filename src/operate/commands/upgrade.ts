@@ -2,7 +2,7 @@ import { withoutKeptPrograms } from '../../config/edit-keep.js'
 import { withKubernetesVersion } from '../../config/edit-version.js'
 import { nextVersion } from '../../config/version-change.js'
 import type { ClientFigures } from '../../model/event.js'
-import { keepsPrograms } from '../../model/kept.js'
+import { keepsPrograms, needsKeptProxy } from '../../model/kept.js'
 import type { Plan } from '../../model/plan.js'
 import { problemError } from '../../model/problem.js'
 import { parseProbes } from '../../probes/application/probe.js'
@@ -60,7 +60,9 @@ const resolve = async (file: string, { to, back = false, probes, emit }: Upgrade
       ? cluster.kubernetesVersion
       : undefined
   const versions = chooseVersion(running, last, { to: to ?? staysAt, back })
-  const edited = await editClusterFile(file, (text) => withoutKeptPrograms(withKubernetesVersion(text, versions.to)))
+  const edited = await editClusterFile(file, (text) =>
+    withoutKeptPrograms(withKubernetesVersion(text, versions.to), needsKeptProxy(cluster) ? versions.to : undefined),
+  )
   return { versions, after: targetOf(edited.cluster, target.state.place), save: edited.save }
 }
 

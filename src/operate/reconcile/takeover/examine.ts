@@ -39,7 +39,7 @@ const wrongOrder = (baseline: Baseline): Problem[] => {
   const changesProxy = running.keep?.kubeProxy !== undefined && cluster.keep?.kubeProxy === undefined
   if (isUnfinished(takeover) && (version || releases || changesProxy))
     return [problem('takeover-unfinished', { cluster: cluster.name, what: 'another version, or the end of a field keep' })]
-  const keeps = keptMachines(cluster).length > 0 || cluster.keep?.kubeProxy !== undefined
+  const keeps = keptMachines(cluster).length > 0 || cluster.keep?.kubeProxy?.image.endsWith(`:${cluster.kubernetesVersion}`) === false
   return version && keeps ? [problem('kept-programs-outdated', { to: version.to, file: intent.file ?? 'FILE' })] : []
 }
 
