@@ -1,3 +1,4 @@
+import { allSteps, type Plan } from '../../model/plan.js'
 import type { UpgradePlan, UpgradeResult } from '../../operate/commands/upgrade.js'
 import { plural } from '../../report/format.js'
 import { duration } from '../duration.js'
@@ -8,14 +9,16 @@ import type { Pen } from './topology.js'
 
 export { outPen } from './pen.js'
 
+const batchesOf = ({ first, batches }: Plan): Plan['batches'] => [...(first ? batchesOf(first) : []), ...batches]
+
 /** The versions, and the order in which the machines change. */
 export const upgradePlanLines = ({ from, to, continues, plan }: UpgradePlan, pen: Pen): string[] => {
   const change = from === to ? `Kubernetes stays at ${to}` : `Kubernetes ${from} becomes ${to}`
   const what = continues ? `continues with the change to ${to}` : change
-  const todo = plan.steps.filter((step) => step.state === 'todo' && !step.id.startsWith('gate/')).length
+  const todo = allSteps(plan).filter((step) => step.state === 'todo' && !step.id.startsWith('gate/')).length
   return [
     `${pen.paint.bold(plan.cluster)}: ${what}, ${plural(todo, 'step')}`,
-    ...batchLines(plan.batches, pen),
+    ...batchLines(batchesOf(plan), pen),
     ...consequenceLines(plan, pen),
   ]
 }
