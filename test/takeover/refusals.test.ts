@@ -16,6 +16,8 @@ const machines = adopted.machines.map(({ name, address }) => ({
 }))
 const takeover = { v: 1, machines, objects: [] }
 
+const ownersWithout = (empty = '') => new Map(adopted.machines.map(({ name }) => [name, name === empty ? {} : { kubeletRuns: true }]))
+
 /** `files`: what cp-2 has now. */
 const refusals = async (
   more,
@@ -31,7 +33,7 @@ const refusals = async (
   const digests = Object.entries(files).map(([path, text]) => `${sha256(text)}  ${path}\n`)
   return namesOf(
     await examineTakeover({
-      baseline: baselineOf({ kind: 'apply' }, { cluster: running, ...more }, running),
+      baseline: baselineOf({ kind: 'apply' }, { cluster: running, owners: ownersWithout(), ...more }, running),
       target: { fleet: fakeFleet(adopted.machines, () => ({ stdout: digests.join('') + host })) },
       options: { overwrite },
       session: async () => ({
@@ -90,6 +92,15 @@ it('does not replace the programs of a node with cgroups v1, or with the data of
   expect(await refusals({ cluster: released }, { host })).toEqual(
     expect.arrayContaining(['cgroup-version-1 w-1', 'containerd-folder-differs w-1']),
   )
+})
+
+it('drains only a healthy cluster, but repairs a host that was installed again', async () => {
+  const cluster = { ...adopted, machines: adopted.machines.map((one) => (one.name === 'cp-1' ? { ...one, keep: undefined } : one)) }
+  const checks = [fails('etcd/voting', 'cp-1')]
+  expect(await refusals({ cluster, checks })).toEqual(['cluster-unhealthy'])
+  const owners = ownersWithout('cp-1')
+  expect(await refusals({ cluster, checks, owners })).toEqual([])
+  expect(await refusals({ cluster, checks, owners, takeover, intended: changeOf(adopted) })).toEqual([])
 })
 
 it('refuses keep for a new machine', async () => {

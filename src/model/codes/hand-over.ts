@@ -5,7 +5,7 @@ export const handOverCodes = {
   'balancer-not-replaceable': {
     title: 'A load balancer cannot be handed over',
     message: 'quorate cannot replace this load balancer: {reason}',
-    remedy: 'apply the file with the load balancers that quorate adopt found, and change them afterwards; or write balancer: external',
+    remedy: 'apply the file with the load balancers that adopt found, and change them afterwards; or write balancer: external',
     explain: `quorate's keepalived uses VRRP version 3 with unicast. A keepalived with other settings does not understand it, and would
 take the virtual IP too. So all load balancers of the cluster are handed over in one step: each must respond, keep its
 role, and run keepalived as a service. With balancer: external, quorate leaves your load balancers alone.`,

@@ -1,5 +1,6 @@
 import { isOlderKernel } from '../../../base/kernel.js'
 import { pick } from '../../../machine/ssh-fleet.js'
+import type { Cluster } from '../../../model/cluster.js'
 import { hasEtcdPod, nodes, sameMachine, withoutMachines } from '../../../model/cluster.js'
 import { keepsPrograms, keptMachines, releasedMachines } from '../../../model/kept.js'
 import { type Problem, problem } from '../../../model/problem.js'
@@ -29,15 +30,18 @@ const keptWithoutReason = ({ cluster, files }: Baseline): Problem[] => {
   )
 }
 
+/** Whether a running node gets quorate's programs. A host that was installed again also loses `keep`, but that is a repair. */
+const releases = ({ cluster, owners }: Baseline, running: Cluster): boolean =>
+  releasedMachines(running, cluster).some(({ name }) => owners.get(name)?.kubeletRuns)
+
 /** The takeover changes nothing that makes pods restart, and the kept programs have one version. */
 const wrongOrder = (baseline: Baseline): Problem[] => {
   const { cluster, files, takeover, intent } = baseline
   const [running] = files
   if (!running) return []
   const version = versionsIn(baseline)
-  const releases = releasedMachines(running, cluster).length > 0
   const changesProxy = running.keep?.kubeProxy !== undefined && cluster.keep?.kubeProxy === undefined
-  if (isUnfinished(takeover) && (version || releases || changesProxy))
+  if (isUnfinished(takeover) && (version || releases(baseline, running) || changesProxy))
     return [problem('takeover-unfinished', { cluster: cluster.name, what: 'another version, or the end of a field keep' })]
   const keeps = keptMachines(cluster).length > 0 || cluster.keep?.kubeProxy?.image.endsWith(`:${cluster.kubernetesVersion}`) === false
   return version && keeps ? [problem('kept-programs-outdated', { to: version.to, file: intent.file ?? 'FILE' })] : []
@@ -45,12 +49,12 @@ const wrongOrder = (baseline: Baseline): Problem[] => {
 
 /** Every machine restarts something, so a change begins only while the cluster can do without any one of them. */
 const unhealthy = (baseline: Baseline): Problem[] => {
-  const { cluster, files, takeover, intended, checks } = baseline
+  const { files, takeover, intended, checks } = baseline
   const [running] = files
   if (intended || !running) return []
   if (isUnfinished(takeover))
     return failedChecks({ ...baseline, checks: checks.filter(({ id }) => !/^(machines\/(clocks|disk)|nodes\/)/.test(id)) })
-  return releasedMachines(running, cluster).length > 0 ? failedChecks(baseline) : []
+  return releases(baseline, running) ? failedChecks(baseline) : []
 }
 
 /** The tag of an image need not be the version of its program, so the members are asked. One that does not answer fails a check. */
