@@ -4,6 +4,7 @@ kubernetesVersion: v1.34.3
 controlPlaneEndpoint: 10.99.0.10:6443
 networking:
   podSubnet: 192.168.0.0/16
+  serviceSubnet: 10.32.0.0/20
 apiServer:
   certSANs: [api.shop.example]
   extraArgs:
