@@ -73,7 +73,7 @@ export const ownersCluster = (shape: Shape, labName: string) => {
   }
 
   const start = async (): Promise<void> => {
-    await ok('bundle', 'build', `v${version}`, '--from', await kubernetesPrograms())
+    await ends(0, ['bundle', 'build', `v${version}`, '--from', await kubernetesPrograms()], { prefix: [] })
     await startCluster(on)
     before = await lasting()
     await vi.waitFor(expectUndisturbed, patience)
