@@ -58,7 +58,7 @@ spec:
               if [ "$name" != "$NODE" ]; then
                 ip route replace "$range" via "$address"
               elif [ ! -e 10-podnet.conflist ]; then
-                printf '{"cniVersion": "1.0.0", "name": "podnet", "plugins": [{"type": "bridge", "bridge": "cni0", "isDefaultGateway": true, "hairpinMode": true, "ipam": {"type": "host-local", "subnet": "%s"}}]}\n' "$range" >new
+                printf '{"cniVersion": "1.0.0", "name": "podnet", "plugins": [{"type": "bridge", "bridge": "cni0", "isDefaultGateway": true, "hairpinMode": true, "ipMasq": true, "ipam": {"type": "host-local", "subnet": "%s"}}]}\n' "$range" >new
                 mv new 10-podnet.conflist
               fi
             done
