@@ -532,6 +532,7 @@ export const problemCodes = {
   'kept-programs-outdated': 'Q8604',
   'etcd-would-be-older': 'Q8605',
   'adopted-cluster-stays': 'Q8606',
+  'pods-cannot-reach-endpoint': 'Q8620',
   'backup-of-observed-cluster': 'Q8401',
   'backup-without-keys': 'Q8402',
 } as const

@@ -27,6 +27,7 @@ const refusals = async (
     etcd = '3.6.5',
     overwrite = false,
     kernel = '6.1.0',
+    pods = '',
     host = 'cgroup cgroup2fs\n',
   } = {},
 ) => {
@@ -34,7 +35,9 @@ const refusals = async (
   return namesOf(
     await examineTakeover({
       baseline: baselineOf({ kind: 'apply' }, { cluster: running, owners: ownersWithout(), ...more }, running),
-      target: { fleet: fakeFleet(adopted.machines, () => ({ stdout: digests.join('') + host })) },
+      target: {
+        fleet: fakeFleet(adopted.machines, (script) => ({ stdout: script.includes('pods-reach.sh') ? pods : digests.join('') + host })),
+      },
       options: { overwrite },
       session: async () => ({
         ctx: {
@@ -101,6 +104,13 @@ it('drains only a healthy cluster, but repairs a host that was installed again',
   const owners = ownersWithout('cp-1')
   expect(await refusals({ cluster, checks, owners })).toEqual([])
   expect(await refusals({ cluster, checks, owners, takeover, intended: changeOf(adopted) })).toEqual([])
+})
+
+it('sends no pods to a virtual IP that they cannot reach', async () => {
+  expect(await refusals({ takeover }, { pods: 'server\nserver\n' })).toEqual(['pods-cannot-reach-endpoint'])
+  expect(await refusals({ takeover }, { pods: 'server\nendpoint\n' })).toEqual([])
+  const cluster = { ...adopted, keep: { ...adopted.keep, podsBypassBalancer: true } }
+  expect(await refusals({ takeover, cluster }, { pods: 'server\n' })).toEqual([])
 })
 
 it('refuses keep for a new machine', async () => {

@@ -49,4 +49,12 @@ quorate. Nothing was changed.`,
 the command is refused. Nothing was changed.`,
     exit: 1,
   },
+  'pods-cannot-reach-endpoint': {
+    title: 'Pods cannot reach the virtual IP',
+    message: 'pods on {nodes} reach an API server, but not {address}, to which the takeover would send them',
+    remedy: 'set spec.keep.podsBypassBalancer to true in the cluster file, and run the same command again',
+    explain: `quorate points the Service kubernetes at the load balancers, so that pods do not wait for a dead API server. If the network plugin does
+not masquerade, the load balancers need a route to the pod subnet. Nothing was changed.`,
+    exit: 1,
+  },
 } satisfies CodeEntries

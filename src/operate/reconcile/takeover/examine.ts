@@ -17,6 +17,7 @@ import { versionsIn } from '../../change/versions.js'
 import type { PlanOptions } from '../../options.js'
 import { isUnfinished } from '../../state/takeover.js'
 import { packagedPrograms } from '../install.js'
+import { examinePodsReach } from './pods-reach.js'
 import { adoptedIn } from './tree.js'
 
 /** Only a machine that `quorate adopt` found has programs to keep, and only until it has got quorate's. */
@@ -115,6 +116,7 @@ export const examineTakeover = async (context: Context<PlanOptions>): Promise<Pr
     ...wrongOrder(baseline),
     ...unhealthy(baseline),
     ...(await olderEtcd(context)),
+    ...(await examinePodsReach(context)),
     ...(await olderKernels(context)),
     ...(await unfitNodes(context)),
     ...(await changedByHand(context)),
