@@ -1,5 +1,4 @@
 import type { Mapping } from '../base/merge.js'
-import { defaults } from '../config/defaults.js'
 import { machinesOf } from '../discover/machines.js'
 import type { MachineSpec, Role } from '../model/cluster.js'
 import type { Survey } from '../model/survey.js'
@@ -98,7 +97,8 @@ export const describeCluster = (survey: Survey, { name, folders, keepBalancers =
     ...compact({
       kubernetesVersion,
       ...entry,
-      timing: defaults.timing,
+      // The times of etcd and of nodes that the cluster is known to bear.
+      timing: 'standard',
       network: compact({ ...network, ...subnets, nodePortRange, plugin: 'none' }),
       etcd,
       controlPlane,

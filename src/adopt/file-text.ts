@@ -6,7 +6,7 @@ import type { Folders } from './draft.js'
 const comments: Readonly<Record<string, string>> = {
   kubernetesVersion: 'The version that runs. quorate upgrade changes it.',
   timing:
-    "Shorter than kubeadm's times: pods leave a silent node after 50 s, instead of six minutes.\nWith slow disks or a busy network, write standard.",
+    "etcd and nodes keep kubeadm's times, but new pods leave a silent node after two minutes, instead of six.\nWith fast disks and machines in one room, fast shortens outages further.",
   network: 'The subnets and the domain cannot change. Your network plugin stays yours.',
   controlPlane: "Where the static pods differ from kubeadm's.",
   kubelet: "Where all kubelets differ from kubeadm's.",

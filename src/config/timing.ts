@@ -78,7 +78,12 @@ const withEtcdFlags = (timing: Timing, flags: Record<string, string> = {}): Timi
 }
 
 /** All timings of a cluster, from the profile in its file. */
-export const timingOf = ({ timing, balancer, etcd, observed }: Pick<Cluster, 'timing' | 'balancer' | 'observed'> & Partial<Pick<Cluster, 'etcd'>>): Timing => {
+export const timingOf = ({
+  timing,
+  balancer,
+  etcd,
+  observed,
+}: Pick<Cluster, 'timing' | 'balancer' | 'observed'> & Partial<Pick<Cluster, 'etcd'>>): Timing => {
   if (observed) return observed.timing
   const found = withEtcdFlags(timings[timing], etcd?.extraArgs)
   if (balancer !== 'node-local') return found

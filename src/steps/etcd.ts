@@ -41,7 +41,8 @@ const foreignData = async (ctx: StepContext, machine: string): Promise<Problem |
   const others = ctx.etcd.filter((one) => one.machine !== machine)
   // If there is only one member, its own response would prove nothing.
   // But an adopted one has served the cluster, and the others may be new machines.
-  const isAlone = others.length === 0 || (ctx.adopted?.machines.has(machine) && !others.some((one) => ctx.adopted?.machines.has(one.machine)))
+  const isAlone =
+    others.length === 0 || (ctx.adopted?.machines.has(machine) && !others.some((one) => ctx.adopted?.machines.has(one.machine)))
   const served = (await ctx.inService()) && (await agreedMembers(isAlone ? ctx : { ...ctx, etcd: others }))
   const expected = served ? (await served.client.status()).clusterId : await firstClusterId(ctx, machine)
   const found = await clusterIdOfData(ctx.fleet.machine(machine))

@@ -43,7 +43,7 @@ describe('the cluster file for a cluster of kubeadm', () => {
       kubernetesVersion: 'v1.34.3',
       endpoint: { address: '10.99.0.21', port: 6443 },
       balancer: 'node-local',
-      timing: 'fast',
+      timing: 'standard',
       network: {
         podSubnet: '10.244.0.0/16',
         serviceSubnet: '10.96.0.0/12',

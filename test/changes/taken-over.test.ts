@@ -80,6 +80,7 @@ it('apply takes it over, also if it is killed, without a restart of the applicat
 
 it('a second drill shows an outage at least five times shorter', async () => {
   const { outageMs } = await drill(file)
+  console.log(`outage of ${fault}: ${firstOutageMs} ms before, ${outageMs} ms after`)
   expect(5 * outageMs).toBeLessThanOrEqual(firstOutageMs)
   await vi.waitFor(expectUndisturbed, patience)
 })

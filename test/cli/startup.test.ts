@@ -35,6 +35,7 @@ describe('quorate --help', () => {
       'config/roomy.ts',
       'model/subject.ts',
       'config/versions.ts',
+      'model/check.ts',
       'model/component.ts',
     ])
   })

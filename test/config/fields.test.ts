@@ -13,7 +13,7 @@ const full = initText({ name: 'demo', controlPlanes: 3, workers: 2, balancers: 2
   )
   .replace(
     '  machines:\n',
-    '  virtualRouterId: 7\n  lab: { os: debian-13 }\n  etcd: { extraArgs: {}, ownDisk: true, allowEvenMembers: true }\n  dns: { replicas: 2 }\n  loadBalancer: { addressPool: [10.99.0.200/29] }\n  backup: { folder: /mnt/backups, everyHours: 6, keep: 28, recipients: [age1abc] }\n  ssh: { user: root, port: 22 }\n  machines:\n',
+    '  virtualRouterId: 7\n  lab: { os: debian-13 }\n  etcd: { extraArgs: {}, ownDisk: true, allowEvenMembers: true }\n  dns: { replicas: 2 }\n  loadBalancer: { addressPool: [10.99.0.200/29] }\n  backup: { folder: /mnt/backups, everyHours: 6, keep: 28, recipients: [age1abc] }\n  ssh: { user: root, port: 22, jump: bastion }\n  machines:\n',
   )
   .replace(
     '  machines:\n',
@@ -36,8 +36,20 @@ const full = initText({ name: 'demo', controlPlanes: 3, workers: 2, balancers: 2
     'roles: [worker] }\n',
     "roles: [worker], labels: {}, taints: ['db:PreferNoSchedule'], kubelet: { config: {}, extraArgs: {} } }\n",
   )
+  .replace(
+    '  dns:',
+    `  keep:
+    unverifiedKubelets: true
+    kubeProxy: { mode: iptables, image: 'registry.example/kube-proxy:v1.37.3' }
+    etcdImage: 'registry.example/etcd:3.6.99-0'
+    overlappingSubnets: true
+    apiOnAllAddresses: true
+    podsBypassBalancer: true
+    corefile: false
+  dns:`,
+  )
   .replace('    also:', '    name: api.corp.example\n    extraNames: [k8s.corp.example]\n    also:')
-  .replace('roles: [worker] }\n', 'roles: [worker], ssh: { address: w.corp.example, user: admin, port: 2222 } }\n')
+  .replace('roles: [worker] }\n', 'roles: [worker], ssh: { address: w.corp.example, user: admin, port: 2222, jump: bastion } }\n')
 
 type Path = (string | number)[]
 const fields: { path: Path; value: unknown }[] = []
@@ -77,7 +89,7 @@ group('every field of the file', () => {
     const left = rows.filter(
       (path) =>
         !here.has(path) &&
-        !/external|etcd$|controlPlane|zoneSubnets|proxy\.(username|password)|identityFile|knownHostsFile|manifest|charts|credentialsFile/.test(
+        !/external|etcd$|controlPlane|zoneSubnets|machines\[\]\.keep|proxy\.(username|password)|identityFile|knownHostsFile|manifest|charts|credentialsFile/.test(
           path,
         ),
     )

@@ -30,7 +30,7 @@ beforeEach(async () => {
     cluster,
     fleet: world.fleet,
     connections: openConnections({ cluster, fleet: world.fleet, ...tls }),
-    pki: { adminTls: async () => world.admin, etcdTls: async () => world.admin },
+    credentials: { api: world.admin, etcd: world.admin },
     ctx: { emit: (one: EventBody) => events.push(one), inService: async () => true },
   } as unknown as Session
 })

@@ -37,7 +37,7 @@ it('the baseline sends no command to a silent machine, but sees that its etcd me
   })
   const silent = new FakeMachine('cp-3', login.address)
   const fleet = { ...world.fleet, machine: (name) => (name === 'cp-3' ? silent : world.fleet.machine(name)) }
-  const session = { cluster: demo, fleet, connections, pki: { adminTls: () => world.admin, etcdTls: () => world.admin }, ctx: {} }
+  const session = { cluster: demo, fleet, connections, credentials: { api: world.admin, etcd: world.admin }, ctx: {} }
   const observe = async () => {
     const { checks } = await observeBaseline(baselineOf({ kind: 'maintenance' }, { unanswered }), async () => session)
     return [checks.find(({ id }) => id === 'etcd/members').verdict, checks.find(({ verdict }) => verdict !== 'True').machines]

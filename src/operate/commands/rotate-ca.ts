@@ -86,7 +86,8 @@ export const planRotation = async (
     if (only && authorities.join() !== only) throw problemError('rotation-unfinished', { names: authorities.join(', ') })
     return { cluster: cluster.name, authorities, continues: true }
   }
-  if ((only ?? 'kubernetes') === 'kubernetes' && (await limitsOf((await readCertificate(state.pki)) ?? '')).authorities) {
+  const current = (only ?? 'kubernetes') === 'kubernetes' ? await readCertificate(state.pki) : undefined
+  if (current && (await limitsOf(current)).authorities) {
     const reason = 'its authority may not sign a successor (pathlen:0), so running pods would no longer accept the API servers'
     throw problemError('authorities-not-replaceable', { cluster: cluster.name, reason })
   }
