@@ -5,6 +5,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { observedCluster } from '../../src/discover/observed-cluster.js'
 import { findRunning, openReader } from '../../src/operate/access/target.js'
 import { changing } from '../../src/operate/change/locks.js'
+import { prepareMove, prepareRemove } from '../../src/operate/commands/edit-machines.js'
 import { apply, forget, plan, planRotation } from '../../src/operate/index.js'
 import { keepObserved, readObserved } from '../../src/operate/state/observed.js'
 import { stateOf } from '../../src/operate/state/state.js'
@@ -40,6 +41,8 @@ it('refuses changes, and names the command that takes it over', async () => {
     () => apply('shop', options),
     () => plan('shop', options),
     () => planRotation('shop', undefined, options),
+    () => prepareRemove('shop', ['w-1']),
+    () => prepareMove('shop', 'w-1', '10.0.0.9'),
     () => locked('etcd defrag'),
   ])
     await expect(command()).rejects.toMatchObject({ problem: { code: 'Q8301', data: { host: 'admin@cp-1' } } })

@@ -3,6 +3,7 @@ import { fillFile } from '../../base/atomic-file.js'
 import { loadLocated } from '../../config/load.js'
 import type { Cluster } from '../../model/cluster.js'
 import { type Problem, ProblemError, problemError } from '../../model/problem.js'
+import { refuseObservedName } from '../access/load.js'
 import { findRecordedHost } from '../state/recorded-hosts.js'
 
 export interface EditedFile {
@@ -33,6 +34,7 @@ export const editClusterFile = async (
     readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
       throw problemError('file-access-failed', { file, reason: error.message }, { cause: error })
     })
+  await refuseObservedName(file)
   const before = await read()
   const text = edit(before, await load(before))
   const cluster = await load(text, explain)
