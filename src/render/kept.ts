@@ -4,7 +4,7 @@ import { apiServerPort, isColocated } from './endpoint.js'
 import type { KubeletPart } from './kubelet-parts.js'
 
 /** Without files for its serving certificate, the kubelet continues with the one that it has signed itself, or has requested. */
-export const keptKubelet = (_: Cluster, { keep }: MachineSpec): KubeletPart =>
+export const keptKubelet = (_: Cluster, { keep, roles }: MachineSpec): KubeletPart =>
   keep
     ? {
         config: {
@@ -15,9 +15,15 @@ export const keptKubelet = (_: Cluster, { keep }: MachineSpec): KubeletPart =>
           // Otherwise, a reboot would end the pods of applications after 20 s, and leave them failed.
           shutdownGracePeriod: '0s',
           shutdownGracePeriodCriticalPods: '0s',
+          // The default of Kubernetes. Only static pods of the control plane need quorate's short pause.
+          ...(roles.includes('control-plane') ? {} : { crashLoopBackOff: { maxContainerRestartPeriod: '5m0s' } }),
         },
       }
     : {}
+
+/** The script of guest/services/network.sh for a machine. On a kept worker, connections of applications keep the owner's limit of retries. */
+export const withKeptRetries = (script: string, { keep, roles }: MachineSpec): string =>
+  keep && roles.every((role) => role === 'worker') ? script.replace(/^# .*\nretries=[\s\S]*?> \$retries\n/m, '') : script
 
 /** Whether the API server of a machine listens on all its addresses. A proxy beside it cannot have the same port then. */
 export const listensEverywhere = (cluster: Cluster, machine: MachineSpec): boolean =>

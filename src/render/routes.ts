@@ -3,6 +3,7 @@ import { guestFile } from '../package.js'
 import { gossipPort } from './addons/metallb.js'
 import { apiServerPort, entryOnNodes } from './endpoint.js'
 import { firewallPortsOn, firewallScript, morePorts } from './firewall-ports.js'
+import { withKeptRetries } from './kept.js'
 import { libexec, type ManagedFile } from './managed-file.js'
 
 export const networkUnit = 'quorate-network.service'
@@ -30,7 +31,7 @@ export const networkFiles = (cluster: Cluster, machine: MachineSpec, podCidrOf: 
     unit,
   })
   return [
-    program('network', networkUnit),
+    { ...program('network', networkUnit), content: withKeptRetries(guestFile('services/network.sh'), machine) },
     { ...program('firewall', networkUnit), content: firewallScript(cluster, machine) },
     program('network-watch', watchUnit),
     { path: settingsPath, content: renderSettings(cluster, machine, routed), unit: networkUnit },

@@ -16,6 +16,7 @@ import { uploader } from '../../src/operate/reconcile/upload.js'
 import { openPki } from '../../src/pki/pki.js'
 import { etcdImageOf } from '../../src/render/kept.js'
 import { machineFiles } from '../../src/render/machine-files.js'
+import { networkScriptPath } from '../../src/render/routes.js'
 import { uploadDir } from '../../src/steps/programs.js'
 import { adoptedStamp } from '../../src/steps/stamp.js'
 import { recordServing } from '../operate/fake-hosts.js'
@@ -37,6 +38,20 @@ it('a kept node gets no file of containerd, of the network plugin or for the ser
   expect(await owners(adopted)).toEqual([])
   expect(await owners(released)).not.toEqual([])
   expect(parse(textOf(adopted, 'w-1', '/var/lib/kubelet/config.yaml'))).toMatchObject({ cgroupDriver: 'cgroupfs', tlsCertFile: '' })
+})
+
+it("a kept worker has the owner's back-off for containers and limit of TCP retries", () => {
+  const settings = (cluster, name) => [
+    /maxContainerRestartPeriod: (\S+)/.exec(
+      textOf(cluster, name, name === 'cp-1' ? '/etc/kubernetes/kubeadm.yaml' : '/var/lib/kubelet/config.yaml'),
+    )[1],
+    textOf(cluster, name, networkScriptPath).includes('retries'),
+  ]
+  expect(settings(adopted, 'w-1')).toEqual(['5m0s', false])
+  expect(settings(adopted, 'cp-1')).toEqual(['10s', true])
+  expect(settings(released, 'w-1')).toEqual(['10s', true])
+  const lines = (cluster) => textOf(cluster, 'w-1', networkScriptPath).split('\n').length
+  expect(lines(released) - lines(adopted)).toBe(4)
 })
 
 it('API servers verify the kubelets only after every node has its certificate', async () => {
