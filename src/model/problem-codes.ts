@@ -533,6 +533,8 @@ export const problemCodes = {
   'etcd-would-be-older': 'Q8605',
   'adopted-cluster-stays': 'Q8606',
   'pods-cannot-reach-endpoint': 'Q8620',
+  'pods-not-ready-again': 'Q8621',
+  'test-objects-rejected': 'Q8622',
   'backup-of-observed-cluster': 'Q8401',
   'backup-without-keys': 'Q8402',
 } as const

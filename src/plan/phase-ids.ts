@@ -64,6 +64,7 @@ export const phaseIds = [
   'takeover/balancers',
   'takeover/files',
   'takeover/names',
+  'takeover/pods',
   'takeover/proxy-rules',
   'worker/start',
 ] as const

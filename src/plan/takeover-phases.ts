@@ -1,6 +1,6 @@
 import { hasVirtualIp, nodes } from '../model/cluster.js'
 import type { PhaseId } from './phase-ids.js'
-import { all, type Need, phase, type Stage, same } from './phases.js'
+import { all, type Need, oneByOne, phase, type Stage, same } from './phases.js'
 
 /** What a change has to do because kubeadm built the cluster. */
 export interface TakeoverNeeds {
@@ -38,6 +38,14 @@ export const takeoverStage = ({ machines, changesProxyMode, renamed = [] }: Take
         applies: (cluster) => isOpen() && hasVirtualIp(cluster),
         risk: 'failover',
       }),
+      // After the load balancer of the machine, through which its kubelet may report.
+      phase(
+        'takeover/pods',
+        'its pods are Ready again',
+        (cluster) => nodes(cluster).filter(({ name }) => machines.includes(name)),
+        [same('machines/configure'), same('balancer/start'), same('control-plane/start'), same('worker/start')],
+        { awaits: true, rollout: oneByOne },
+      ),
       phase('takeover/proxy-rules', 'has no rules of the former mode of kube-proxy', nodes, [all('cluster/objects')], {
         applies: () => changesProxyMode,
       }),
@@ -54,7 +62,7 @@ export const withTakeover = (stages: readonly Stage[], needs: TakeoverNeeds): St
     'machines/install': [all('takeover/balancers')],
     'balancer/peers': [all('takeover/balancers')],
     'balancer/start': needs.releasesPort ? [same('control-plane/start')] : [],
-    'claims/hold': [all('takeover/proxy-rules')],
+    'claims/hold': [all('takeover/pods'), all('takeover/proxy-rules')],
   }
   const waiting = stages.map((stage) => ({
     ...stage,

@@ -35,6 +35,13 @@ it('hands the load balancers over after all uploads, and before any other progra
   }
 })
 
+it('changes a node only after the pods of the previous one are Ready again', () => {
+  const slots = ordered(adopted, { machines: names })
+  expect(before(slots, 'takeover/pods/cp-1')).toContain('control-plane/start/cp-1')
+  expect(before(slots, 'machines/configure/cp-2')).toContain('takeover/pods/cp-1')
+  expect(before(slots, 'machines/configure/w-2')).toContain('takeover/pods/w-1')
+})
+
 it('starts a new load balancer only when the API server beside it has released the port', () => {
   const machines = adopted.machines.map((one) => (one.name === 'cp-1' ? { ...one, roles: [...one.roles, 'balancer'] } : one))
   const waits = (releasesPort: boolean) =>

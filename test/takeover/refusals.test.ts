@@ -42,6 +42,7 @@ const refusals = async (
       session: async () => ({
         ctx: {
           facts: async (machine) => ({ machine, reachable: true, kernel: machine === 'w-1' ? kernel : '6.1.0' }),
+          api: async () => undefined,
           etcd: [{ client: { status: async () => ({ version: etcd }) } }],
         },
       }),

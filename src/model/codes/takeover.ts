@@ -57,4 +57,20 @@ the command is refused. Nothing was changed.`,
 not masquerade, the load balancers need a route to the pod subnet. Nothing was changed.`,
     exit: 1,
   },
+  'pods-not-ready-again': {
+    title: 'Pods not Ready after a restart of the kubelet',
+    message: 'the kubelet of {node} has not reported these pods as Ready again after {seconds} s: {pods}',
+    remedy: 'find the cause: quorate kubectl describe pod -n NAMESPACE NAME. When the pods are Ready, run the same command again',
+    explain: `Before Kubernetes 1.35, a restart of the kubelet makes pods with probes not ready until their next probe. The takeover waits for them, so
+that an application does not lose replicas on several nodes at once. The next run continues with the next node, and does not wait for these pods.`,
+    exit: 1,
+  },
+  'test-objects-rejected': {
+    title: 'A policy rejects the objects of the test pods',
+    message: 'the cluster would not admit the namespace quorate-system or its objects: {reasons}',
+    remedy: 'create the namespace quorate-system as your policies require, exempt its objects from them, and run the same command again',
+    explain: `quorate tests the network with a DaemonSet and a Service in the namespace quorate-system, and tries them with dry runs before a takeover.
+While that namespace does not exist, it tries them in the namespace default, whose policies can be stricter. Nothing was changed.`,
+    exit: 1,
+  },
 } satisfies CodeEntries

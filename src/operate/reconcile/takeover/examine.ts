@@ -17,6 +17,7 @@ import { versionsIn } from '../../change/versions.js'
 import type { PlanOptions } from '../../options.js'
 import { isUnfinished } from '../../state/takeover.js'
 import { packagedPrograms } from '../install.js'
+import { examineAdmission } from './admission.js'
 import { examinePodsReach } from './pods-reach.js'
 import { adoptedIn } from './tree.js'
 
@@ -117,6 +118,7 @@ export const examineTakeover = async (context: Context<PlanOptions>): Promise<Pr
     ...unhealthy(baseline),
     ...(await olderEtcd(context)),
     ...(await examinePodsReach(context)),
+    ...(await examineAdmission(context)),
     ...(await olderKernels(context)),
     ...(await unfitNodes(context)),
     ...(await changedByHand(context)),

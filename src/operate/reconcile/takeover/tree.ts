@@ -1,4 +1,4 @@
-import { type Cluster, controlPlanes, sameMachine } from '../../../model/cluster.js'
+import { type Cluster, controlPlanes, nodes, sameMachine } from '../../../model/cluster.js'
 import { hasKubeProxy } from '../../../model/node.js'
 import { withTakeover } from '../../../plan/takeover-phases.js'
 import { isColocated } from '../../../render/endpoint.js'
@@ -7,9 +7,10 @@ import { takeOverBalancers } from '../../../steps/balancer-takeover.js'
 import type { Adopted } from '../../../steps/context.js'
 import type { StepWork } from '../../../steps/step.js'
 import { serveNewNames } from '../../../steps/takeover/api-names.js'
-import { withKubernetesService } from '../../../steps/takeover/kubernetes-service.js'
+import { withKubernetesService, withoutSpareSlice } from '../../../steps/takeover/kubernetes-service.js'
 import { setOwnersFilesAside } from '../../../steps/takeover/owners-files.js'
 import { removeFormerProxyRules } from '../../../steps/takeover/proxy-rules.js'
+import { readyPodsWork } from '../../../steps/takeover/ready-pods.js'
 import { stepWork } from '../../../steps/work.js'
 import type { Session } from '../../access/session.js'
 import type { Tree } from '../../change/engine.js'
@@ -51,16 +52,21 @@ export const takeoverTree = async (session: Session, tree: Tree): Promise<Tree> 
     renamed: ctx.adopted && files[0] && formerEntry(files[0], cluster) ? controlPlanes(files[0]).map(({ name }) => name) : [],
     releasesPort: files.some((running) => releasesPort(running, cluster)),
   }
+  const pods = readyPodsWork(nodes(cluster).flatMap(({ name }) => (needs.machines.includes(name) ? [name] : [])))
+  const usual = (phase: string): StepWork => stepWork[phase] as StepWork
   return {
     ...tree,
     stages: withTakeover(tree.stages, needs),
     work: {
-      'control-plane/start': withKubernetesService(stepWork['control-plane/start'] as StepWork, connections?.apiServers ?? new Map()),
+      'machines/configure': pods.noting(usual('machines/configure')),
+      'control-plane/start': pods.noting(withKubernetesService(usual('control-plane/start'), connections?.apiServers ?? new Map())),
+      'cluster/objects': withoutSpareSlice(usual('cluster/objects')),
       ...tree.work,
       'takeover/backup': backupWork(session),
       'takeover/names': serveNewNames,
       'takeover/files': setOwnersFilesAside,
       'takeover/balancers': takeOverBalancers,
+      'takeover/pods': pods.awaiting,
       'takeover/proxy-rules': removeFormerProxyRules,
     },
   }
