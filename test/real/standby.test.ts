@@ -13,7 +13,12 @@ const { root } = await findPrograms()
 const isPossible = mayUnshare() && hasProgram(root, '/usr/sbin/keepalived')
 if (!isPossible) console.warn('SKIPPED: keepalived needs root on Linux and the bundle')
 
-const facts = guestScript('observe/balancer-facts.sh', { unit: 'haproxy', config: '/etc/haproxy/haproxy.cfg', socket: '/run/none' })
+const facts = guestScript('observe/balancer-facts.sh', {
+  proxy: 'haproxy.service',
+  keepalived: 'keepalived.service',
+  config: '/etc/haproxy/haproxy.cfg',
+  socket: '/run/none',
+})
 const haproxy = 'haproxy -D -p /run/haproxy.pid -f /etc/haproxy/haproxy.cfg'
 /** Prints the facts of a standby that works, with another virtual IP, without its proxy, with it again, and with a frozen keepalived. */
 const life = `
@@ -33,7 +38,7 @@ it.skipIf(!isPossible)(
     const files = {
       '/facts': facts,
       // There is no systemd in the namespace.
-      '/usr/bin/systemctl': '#!/bin/sh\necho active\necho active\n',
+      '/usr/bin/systemctl': '#!/bin/sh\necho active\n',
       '/etc/haproxy/haproxy.cfg': 'defaults\n mode http\n timeout client 5s\nfrontend alive\n bind 127.0.0.1:8404\n monitor-uri /ready\n',
       [keepalivedConfigPath]: config,
       [proxyHealthCheck]: guestFile('services/proxy-health-check.sh'),
