@@ -30,7 +30,7 @@ export interface TestCluster {
  * workers. `images` is the folder that the registry serves. Removes the cluster if this fails, and the remains of a killed run before.
  */
 export const startCluster = async (
-  { dir, images, bundle }: Pick<Suite, 'dir' | 'images' | 'bundle'>,
+  { dir, images, etcdImage, bundle }: Pick<Suite, 'dir' | 'images' | 'etcdImage' | 'bundle'>,
   { version, from, hardened }: Tested,
   signal: AbortSignal,
 ): Promise<TestCluster> => {
@@ -54,9 +54,10 @@ export const startCluster = async (
         }),
       )
     await onWorkers('tar -C "$0" -c .', images, startRegistry)
-    // One test runs etcd on a worker. During an upgrade, workers get only the images that they need.
-    const etcd = bundle.images.find(({ reference }) => reference.includes('/etcd:'))?.archive ?? ''
-    await onWorkers('cat "$0"', etcd, 'ctr --namespace k8s.io images import --local -')
+    // One test runs etcd on a worker, under the tag that kubeadm expects. During an upgrade, workers get only the images that they need.
+    const etcd = bundle.images.find(({ reference }) => reference.includes('/etcd:'))
+    const ctr = 'ctr --namespace k8s.io images'
+    await onWorkers('cat "$0"', etcd?.archive ?? '', `${ctr} import --local - && ${ctr} tag --force ${etcd?.reference} ${etcdImage}`)
     // The kubeconfig of this computer leads through a relay. Tests also need the nodes and pods, so they run in the cluster's network.
     const { stdout } = await runProcess([...quorate, 'kubeconfig', file], { timeoutMs: 60_000, signal })
     const kubeconfig = join(dir, 'kubeconfig')

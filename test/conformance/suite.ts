@@ -24,6 +24,8 @@ export interface Suite {
   env: readonly [string, ...string[]]
   tests: string[]
   images: string
+  /** The name of the image of etcd that one test runs. */
+  etcdImage: string
   bundle: Bundle
 }
 
@@ -42,7 +44,9 @@ export const prepare = async (version: string, emit: Emit, signal: AbortSignal):
     (await runProcess([...env, program, `--list-${what}`], { timeoutMs: 120_000, signal })).stdout.split('\n').map((line) => line.trim())
   const named = (await list('tests')).map((line) => line.replace(/^\S+:\d+: /, ''))
   const tests = named.filter((name) => name.includes('[Conformance]') || alsoSelected.some((other) => name.includes(other)))
-  const references = (await list('images')).filter((reference) => reference.startsWith(registry.host))
+  const listed = await list('images')
+  const references = listed.filter((reference) => reference.startsWith(registry.host))
+  const etcdImage = listed.find((reference) => reference.includes('/etcd:')) ?? ''
   const images = await testImages(cache, references, { ...bundle.binaries, ...programs }, sources, signal)
-  return { dir, program, ginkgo: programs.ginkgo ?? '', env, tests, images, bundle }
+  return { dir, program, ginkgo: programs.ginkgo ?? '', env, tests, images, etcdImage, bundle }
 }
