@@ -6,6 +6,7 @@
 
 # A path in a flag is one in the container. Only the process knows to which file of the machine it leads.
 named_by_flags() {
+  # shellcheck disable=SC2013 # Paths in /proc have no spaces.
   for process in $(grep -lsx kube-apiserver /proc/[0-9]*/comm | sed 's,/comm$,,'); do
     tr '\0' '\n' < "$process/cmdline" | sed -n 's,^--[a-z-]*\(file\|config\|certificate\|key\)=\(/.*\),\2,p' | while IFS= read -r path; do
       # shellcheck disable=SC3013 # POSIX since 2024, and in the sh of Debian and Red Hat before

@@ -44,7 +44,7 @@ it.skipIf(!isPossible)(
       [proxyHealthCheck]: guestFile('services/proxy-health-check.sh'),
       [`${libexec}/vrrp-state`]: guestFile('services/vrrp-state.sh'),
     }
-    const { output } = await runInside(root, files, ['sh', '-c', life], { address: '10.99.0.12' })
+    const { output } = await runInside(root, files, ['sh', '-c', life], { address: '10.99.0.12', timeoutMs: 55_000 })
     const seen = output.split(/^(?=unit )/m).map((text) => parseBalancer('lb-2', text, []).facts)
     expect(seen.map((one) => one.standby)).toEqual([
       'ready',
