@@ -18,6 +18,7 @@ const ranks: readonly (readonly string[])[] = [
   ['etcd', 'drain'],
   ['render', 'pki', 'bundle', 'image', 'machine', 'lab', 'client'],
   ['config'],
+  ['virtual-ip'],
   ['model', 'package'],
   ['base'],
 ]

@@ -1,6 +1,6 @@
 /** What kubeadm 1.34 to 1.37 writes into static pods without settings of the owner (kubeadm: phases/controlplane, phases/etcd). */
 
-import { pkiDir } from '../render/managed-file.js'
+import { pkiDir } from '../model/managed-file.js'
 
 export const staticPods = {
   apiServer: 'kube-apiserver',

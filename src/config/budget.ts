@@ -12,7 +12,9 @@ import {
   workers,
 } from '../model/cluster.js'
 import { hasCoredns } from '../model/node.js'
+import { nothing, type Span, slowestOf, span, unbounded } from '../model/span.js'
 import type { Timing } from '../model/timing.js'
+import { proxyFrozenMs, proxyKilledMs, virtualIpMoveMs, vrrpKilledMs } from '../virtual-ip/keepalived/outages.js'
 import {
   apiGateMs,
   apiServerRestartMs,
@@ -26,8 +28,6 @@ import {
 } from './outage/api-server.js'
 import { controllersTakeoverMs, dnsPodLostMs, leaseTakeoverMs, nodeNotReadyMs, podReplacementMs } from './outage/cluster-parts.js'
 import { etcdClientMs, etcdElectionMs } from './outage/etcd.js'
-import { nothing, type Span, slowestOf, span, unbounded } from './outage/span.js'
-import { proxyFrozenMs, proxyKilledMs, virtualIpMoveMs, vrrpKilledMs } from './outage/virtual-ip.js'
 import { lostWith } from './survives.js'
 import { timingOf } from './timing.js'
 

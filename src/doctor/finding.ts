@@ -1,4 +1,4 @@
-import type { Span } from '../config/outage/span.js'
+import type { Span } from '../model/span.js'
 
 /** Lines count from 1. */
 export interface Position {

@@ -11,7 +11,14 @@ import {
 } from '../config/outage/api-server.js'
 import { controllersTakeoverMs, dnsPodLostMs, leaseTakeoverMs } from '../config/outage/cluster-parts.js'
 import { etcdElectionMs, etcdHandOverMs } from '../config/outage/etcd.js'
-import { inTurn, nothing, type Span, slowestOf, span, unbounded } from '../config/outage/span.js'
+import { timingOf } from '../config/timing.js'
+import { seriousOutageMs } from '../doctor/finding.js'
+import type { FaultSpec, PredictionKey } from '../faults/fault.js'
+import { proxyOf } from '../faults/what-is-lost.js'
+import { apiServerCount, balancers, type Cluster, hasVirtualIp, podsUseBalancer, topologyOf, workers } from '../model/cluster.js'
+import { inTurn, nothing, type Span, slowestOf, span, unbounded } from '../model/span.js'
+import type { Timing } from '../model/timing.js'
+import type { Prediction } from '../report/drill-report.js'
 import {
   proxyFrozenMs,
   proxyKilledMs,
@@ -20,14 +27,7 @@ import {
   virtualIpHandOverMs,
   virtualIpMoveMs,
   vrrpKilledMs,
-} from '../config/outage/virtual-ip.js'
-import { timingOf } from '../config/timing.js'
-import { seriousOutageMs } from '../doctor/finding.js'
-import type { FaultSpec, PredictionKey } from '../faults/fault.js'
-import { proxyOf } from '../faults/what-is-lost.js'
-import { apiServerCount, balancers, type Cluster, hasVirtualIp, podsUseBalancer, topologyOf, workers } from '../model/cluster.js'
-import type { Timing } from '../model/timing.js'
-import type { Prediction } from '../report/drill-report.js'
+} from '../virtual-ip/keepalived/outages.js'
 import { observedSpan } from './predict-observed.js'
 
 /**

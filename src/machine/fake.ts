@@ -1,8 +1,9 @@
 import type { Duplex } from 'node:stream'
 import { sha256 } from '../base/sha256.js'
+import type { FileSpec } from '../model/managed-file.js'
 import { problemError } from '../model/problem.js'
 import type { Fleet } from './fleet.js'
-import type { CommandResult, FileSpec, Machine, RunOptions } from './machine.js'
+import type { CommandResult, Machine, RunOptions } from './machine.js'
 import { pasteable } from './process.js'
 
 /** Returns the result of a script on a fake machine. Undefined = "exit 0, no output". */

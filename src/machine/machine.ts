@@ -1,3 +1,5 @@
+import type { FileSpec } from '../model/managed-file.js'
+
 /** Access to a machine. The interface is the same for lab machines, hosts over SSH, and fakes in tests. */
 
 export interface CommandResult {
@@ -18,14 +20,6 @@ export interface RunOptions {
   allowFailure?: boolean
   /** Called with each line of standard error as it arrives. */
   onLine?: (line: string) => void
-}
-
-/** Desired state of one file. It is written atomically. */
-export interface FileSpec {
-  path: string
-  content: string | Uint8Array
-  /** Default 0o644. Keys and kubeconfigs are 0o600. */
-  mode?: number
 }
 
 export interface Machine {

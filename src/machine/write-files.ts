@@ -1,5 +1,5 @@
+import type { FileSpec } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
-import type { FileSpec } from './machine.js'
 import { shellQuote } from './process.js'
 
 /**

@@ -10,8 +10,14 @@ export type Role = 'control-plane' | 'etcd' | 'worker' | 'balancer'
 export const roles: readonly Role[] = ['control-plane', 'etcd', 'worker', 'balancer']
 
 /** The component between clients and the API servers. */
-export type BalancerKind = 'haproxy-keepalived' | 'nginx-keepalived' | 'node-local' | 'external'
-export const balancerKinds: readonly BalancerKind[] = ['haproxy-keepalived', 'nginx-keepalived', 'node-local', 'external']
+export type BalancerKind = 'haproxy-keepalived' | 'haproxy-pacemaker' | 'nginx-keepalived' | 'node-local' | 'external'
+export const balancerKinds: readonly BalancerKind[] = [
+  'haproxy-keepalived',
+  'haproxy-pacemaker',
+  'nginx-keepalived',
+  'node-local',
+  'external',
+]
 
 export type TimingName = 'fast' | 'standard' | 'wide-area'
 export const timingNames: readonly TimingName[] = ['fast', 'standard', 'wide-area']
@@ -200,8 +206,7 @@ export const machineSubnets = ({ network: { zoneSubnets, machineSubnet } }: Clus
 
 export const sameEntry = (a: ApiEntry, b: ApiEntry): boolean => a.address === b.address && a.port === b.port
 
-export const hasVirtualIp = (cluster: Cluster): boolean =>
-  cluster.balancer === 'haproxy-keepalived' || cluster.balancer === 'nginx-keepalived'
+export const hasVirtualIp = ({ balancer }: Pick<Cluster, 'balancer'>): boolean => balancer !== 'node-local' && balancer !== 'external'
 
 /**
  * Address of a node's own proxy for the pods on that node, which have a separate loopback interface. Kubernetes rejects loopback and

@@ -3,8 +3,8 @@ import { dirname, resolve } from 'node:path'
 import { sectionIn } from '../base/ini.js'
 import { serverIn } from '../client/s3-access.js'
 import type { Cluster } from '../model/cluster.js'
+import type { ManagedFile } from '../model/managed-file.js'
 import { backupServerPath } from '../render/backup.js'
-import type { ManagedFile } from '../render/managed-file.js'
 
 const authorityPath = '/etc/quorate/backup-ca.crt'
 

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { encryptsSecrets } from '../model/hardened.js'
+import type { ManagedFile } from '../model/managed-file.js'
 import {
   type Encryption,
   type EncryptionKey,
@@ -12,7 +13,6 @@ import {
   sharedText,
   unencrypted,
 } from '../render/encryption.js'
-import type { ManagedFile } from '../render/managed-file.js'
 import { replaceFile } from './store.js'
 
 /**

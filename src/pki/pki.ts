@@ -1,8 +1,8 @@
 import { X509Certificate } from 'node:crypto'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
+import type { ManagedFile } from '../model/managed-file.js'
 import { problemError } from '../model/problem.js'
 import type { HostedSecrets } from '../render/hosted-names.js'
-import type { ManagedFile } from '../render/managed-file.js'
 import {
   type Authorities,
   authoritiesExist,

@@ -9,10 +9,10 @@ import {
   nodes,
   workers,
 } from '../model/cluster.js'
+import { proxyAlivePort } from '../model/proxy.js'
 import { gossipPort, metricsPort } from '../render/addons/metallb.js'
 import { apiServerPort, nodeLocalPort, proxyPlace } from '../render/endpoint.js'
 import { etcdHealthPort } from '../render/etcd.js'
-import { proxyAlivePort } from '../render/haproxy.js'
 
 /** A port on which a program of the cluster listens. */
 export interface NeededPort {

@@ -1,9 +1,9 @@
 import { type Cluster, controlPlanes, hasEtcdPod, type MachineSpec, topologyOf } from '../model/cluster.js'
+import { libexec, type ManagedFile } from '../model/managed-file.js'
 import type { Timing } from '../model/timing.js'
 import { guestFile } from '../package.js'
 import { apiServerPort } from './endpoint.js'
 import { etcdHealthPort, etcdPeerPort } from './etcd.js'
-import { libexec, type ManagedFile } from './managed-file.js'
 
 export const apiGateUnit = 'quorate-api-gate.service'
 const script = `${libexec}/api-health-gate`

@@ -1,5 +1,5 @@
+import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
-import { libexec, type ManagedFile } from './managed-file.js'
 
 const units = '/etc/systemd/system'
 export const apiSocket = 'quorate-api.socket'

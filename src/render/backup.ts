@@ -1,8 +1,8 @@
 import { userFilesOf } from '../config/flag-files.js'
 import type { Cluster } from '../model/cluster.js'
+import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile, packageVersion } from '../package.js'
 import { etcdClientUrl } from './etcd.js'
-import { libexec, type ManagedFile } from './managed-file.js'
 import { partPath } from './part.js'
 
 export const backupTimer = 'quorate-backup.timer'

@@ -1,7 +1,7 @@
 import { lifetimes } from '../config/lifetimes.js'
+import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
 import { kubeadmConfigPath } from './kubeadm.js'
-import { libexec, type ManagedFile } from './managed-file.js'
 
 export const certificatesTimer = 'quorate-certificates.timer'
 

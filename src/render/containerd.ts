@@ -1,7 +1,7 @@
 import type { Cluster } from '../model/cluster.js'
+import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
 import { environmentLines, goEnvironment } from './environment.js'
-import { libexec, type ManagedFile } from './managed-file.js'
 import { isLabMachine, type RenderOptions } from './options.js'
 import { proxyEnvironmentPath, proxyFiles } from './proxy.js'
 import { labMirrorUrl, registriesDir, registryFiles } from './registries.js'

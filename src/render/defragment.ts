@@ -1,7 +1,7 @@
 import type { MachineSpec } from '../model/cluster.js'
+import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
 import { etcdClientUrl, etcdDataDir } from './etcd.js'
-import { libexec, type ManagedFile } from './managed-file.js'
 
 export const defragmentTimer = 'quorate-defragment.timer'
 export const defragmentUnits = [defragmentTimer, 'quorate-defragment.service']

@@ -1,7 +1,7 @@
 import { type Cluster, etcdMachines } from '../model/cluster.js'
+import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
 import { etcdHealthPort } from './etcd.js'
-import { libexec, type ManagedFile } from './managed-file.js'
 
 export const etcdGateUnit = 'quorate-etcd-gate.service'
 const script = `${libexec}/etcd-health-gate`

@@ -1,7 +1,8 @@
+import { duration } from '../base/duration.js'
 import { type ApiEntry, type Cluster, entriesOf, type MachineSpec } from '../model/cluster.js'
+import { proxyAlivePath, proxyAlivePort } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { apiSocketVariable } from './api-socket.js'
-import { duration } from './duration.js'
 import { apiEndpoints, isColocated, nodeLocalEntry } from './endpoint.js'
 
 export const haproxyConfigPath = '/etc/haproxy/haproxy.cfg'
@@ -10,9 +11,6 @@ export const haproxyAdminSocket = '/run/haproxy/admin.sock'
 export const haproxyBackend = 'apiservers'
 /** The backend that checks each API server and carries no traffic. The servers of `haproxyBackend` use its results. */
 export const haproxyChecks = 'readyz'
-/** Port on loopback that responds while the proxy itself works, independent of the API servers. keepalived and quorate's checks use it. */
-export const proxyAlivePort = 8404
-export const proxyAlivePath = '/ready'
 /** Suffix for the second entry of a server without a check. */
 export const twinSuffix = '-unchecked'
 

@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { pemBlocks } from '../base/pem.js'
 import { sha256 } from '../base/sha256.js'
-import type { ManagedFile } from './managed-file.js'
+import type { ManagedFile } from '../model/managed-file.js'
 
 /** File on every machine with the identity of its cluster. */
 export const identityPath = '/etc/quorate/cluster'

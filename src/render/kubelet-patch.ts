@@ -1,8 +1,8 @@
 import { stringify } from 'yaml'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
+import type { ManagedFile } from '../model/managed-file.js'
 import { kubeadmPatchesDir } from './kubeadm.js'
 import { kubeletPartOf } from './kubelet-parts.js'
-import type { ManagedFile } from './managed-file.js'
 
 /** kubeadm applies patches in the order of their names, so those of users come after this one. */
 export const kubeletPatchPath = `${kubeadmPatchesDir}/kubeletconfiguration-quorate-0+merge.yaml`

@@ -1,8 +1,8 @@
+import { duration, wholeSeconds } from '../base/duration.js'
 import { addressAt } from '../base/ipv4.js'
 import { parseVersion } from '../config/versions.js'
 import type { Cluster } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
-import { duration, wholeSeconds } from './duration.js'
 import type { RenderOptions } from './options.js'
 import { dnsServiceIp } from './subnet.js'
 

@@ -1,7 +1,9 @@
 import { podCidrOf } from '../config/pod-cidr.js'
 import { type Cluster, controlPlanes, etcdMachines, hasEtcdPod, hasVirtualIp, type MachineSpec } from '../model/cluster.js'
+import { libexec, type ManagedFile } from '../model/managed-file.js'
 import type { Timing } from '../model/timing.js'
 import { guestFile } from '../package.js'
+import { keepalivedConfigPath, proxyHealthCheck, renderKeepalived } from '../virtual-ip/keepalived/config.js'
 import { apiGateFiles, needsApiGate } from './api-health-gate.js'
 import { apiSocketFiles } from './api-socket.js'
 import { backupFiles, backupTimer } from './backup.js'
@@ -14,7 +16,6 @@ import { etcdConfigPath, etcdUnitPath, renderEtcdConfig, renderEtcdUnit } from '
 import { etcdGateFiles, etcdGateUnit, needsEtcdGate } from './etcd-health-gate.js'
 import { haproxyConfigPath, haproxySessionsPath, renderHaproxy } from './haproxy.js'
 import { hostsBlockPath, renderHostsBlock } from './hosts.js'
-import { keepalivedConfigPath, proxyHealthCheck, renderKeepalived } from './keepalived.js'
 import { listensEverywhere } from './kept.js'
 import {
   etcdPatchPath,
@@ -27,7 +28,6 @@ import {
 } from './kubeadm.js'
 import { labResolvPath, renderLabResolv } from './kubelet.js'
 import { kubeletPatchFiles } from './kubelet-patch.js'
-import { libexec, type ManagedFile } from './managed-file.js'
 import { nginxConfigPath, renderNginx } from './nginx.js'
 import { renderNodeLocal } from './node-local.js'
 import type { RenderOptions } from './options.js'
@@ -44,7 +44,7 @@ import {
 } from './systemd.js'
 import { kubeletConfigPath, kubeletFlagsPath, renderKubeletFlags, renderWorkerKubeletConfig } from './worker-kubelet.js'
 
-export type { ManagedFile } from './managed-file.js'
+export type { ManagedFile } from '../model/managed-file.js'
 
 export interface MachineFilesOptions extends RenderOptions {
   /** Interface of this machine whose subnet contains the virtual IP. */

@@ -1,8 +1,8 @@
+import { duration, wholeSeconds } from '../base/duration.js'
 import { type Cluster, controlPlanes, entriesOf, type MachineSpec } from '../model/cluster.js'
+import { proxyAlivePath, proxyAlivePort } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
-import { duration, wholeSeconds } from './duration.js'
 import { apiServerPort, isColocated } from './endpoint.js'
-import { proxyAlivePath, proxyAlivePort } from './haproxy.js'
 
 export const nginxConfigPath = '/etc/nginx/nginx.conf'
 

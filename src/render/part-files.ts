@@ -1,8 +1,8 @@
 import { stringify } from 'yaml'
 import type { FlaggedComponent } from '../model/cluster.js'
+import type { ManagedFile } from '../model/managed-file.js'
 import { digestOf } from './files-annotation.js'
 import { filesVolume, kubeadmPatchesDir } from './kubeadm.js'
-import type { ManagedFile } from './managed-file.js'
 import { partPath, partsDir, programOfComponent } from './part.js'
 
 export interface ReadPartFile {

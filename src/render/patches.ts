@@ -2,9 +2,9 @@ import { basename } from 'node:path'
 import { stringify } from 'yaml'
 import { parsePatchName } from '../config/patch-name.js'
 import { type Cluster, fileText, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
+import type { ManagedFile } from '../model/managed-file.js'
 import { etcdDiskMarker } from './etcd.js'
 import { kubeadmPatchesDir } from './kubeadm.js'
-import type { ManagedFile } from './managed-file.js'
 import { optionalPatchMark } from './part-files.js'
 
 /** kubeadm applies patches in the order of their names. These names keep the user's order, and follow those of quorate. */

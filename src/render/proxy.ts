@@ -2,7 +2,7 @@ import { parseAddress, parseCidr, within } from '../base/ipv4.js'
 import { readSecret } from '../config/secret.js'
 import { directHosts } from '../machine/login-environment.js'
 import { type Cluster, endpointNames, machineSubnets, nodeLocalAddress } from '../model/cluster.js'
-import type { ManagedFile } from './managed-file.js'
+import type { ManagedFile } from '../model/managed-file.js'
 import { isLabMachine, type RenderOptions } from './options.js'
 import type { Feature } from './part.js'
 

@@ -1,10 +1,10 @@
 import { type Cluster, entriesOf, type MachineSpec, nodes } from '../model/cluster.js'
+import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
 import { gossipPort } from './addons/metallb.js'
 import { apiServerPort, entryOnNodes } from './endpoint.js'
 import { firewallPortsOn, firewallScript, morePorts } from './firewall-ports.js'
 import { withKeptRetries } from './kept.js'
-import { libexec, type ManagedFile } from './managed-file.js'
 
 export const networkUnit = 'quorate-network.service'
 

@@ -1,9 +1,9 @@
+import { wholeSeconds } from '../base/duration.js'
+import { libexec, type ManagedFile } from '../model/managed-file.js'
 import type { Timing } from '../model/timing.js'
+import { masterDownMs } from '../virtual-ip/keepalived/config.js'
 import { apiSocketUse } from './api-socket.js'
-import { wholeSeconds } from './duration.js'
 import { environmentLines, goEnvironment } from './environment.js'
-import { masterDownMs } from './keepalived.js'
-import { libexec, type ManagedFile } from './managed-file.js'
 import type { RenderOptions } from './options.js'
 
 const units = '/etc/systemd/system'

@@ -1,8 +1,8 @@
 import { guestScript } from '../machine/guest-script.js'
+import { libexec } from '../model/managed-file.js'
 import type { MachineFacts } from '../model/observed.js'
 import { apiGateUnit } from '../render/api-health-gate.js'
 import { etcdGateUnit } from '../render/etcd-health-gate.js'
-import { libexec } from '../render/managed-file.js'
 
 /** Units of earlier versions, and their successors. */
 const formerUnits: readonly (readonly [former: string, successor: string])[] = [

@@ -1,6 +1,6 @@
+import type { ManagedFile } from '../model/managed-file.js'
 import type { MachineFacts } from '../model/observed.js'
 import { containerdUnitPath } from '../render/containerd.js'
-import type { ManagedFile } from '../render/managed-file.js'
 import { networkScriptPath } from '../render/routes.js'
 import { entryConfigPaths } from './units.js'
 

@@ -1,5 +1,5 @@
 import { sha256 } from '../base/sha256.js'
-import type { FileSpec } from '../machine/machine.js'
+import type { FileSpec } from '../model/managed-file.js'
 
 /** A small file that a step writes at its end. It records that the step was done with exactly this input. */
 export interface Stamp {

@@ -1,14 +1,14 @@
 import { type Cluster, hasVirtualIp, type MachineSpec } from '../model/cluster.js'
+import type { ManagedFile } from '../model/managed-file.js'
 import type { MachineFacts } from '../model/observed.js'
 import type { Interrupted } from '../model/plan.js'
 import { apiGateUnit } from '../render/api-health-gate.js'
 import { apiSocket } from '../render/api-socket.js'
 import { proxyPlace } from '../render/endpoint.js'
 import { haproxyConfigPath } from '../render/haproxy.js'
-import { keepalivedConfigPath } from '../render/keepalived.js'
-import type { ManagedFile } from '../render/managed-file.js'
 import { nginxConfigPath } from '../render/nginx.js'
 import { networkUnit, watchUnit } from '../render/routes.js'
+import { keepalivedConfigPath } from '../virtual-ip/keepalived/config.js'
 
 /** Load balancer units with their configuration files. */
 export const entryConfigs: Readonly<Record<string, string>> = {

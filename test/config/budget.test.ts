@@ -4,10 +4,10 @@ import { defaultCluster } from '../../src/config/init.js'
 import { apiServerStoppedMs, backendDetectMs, backendRefusedMs } from '../../src/config/outage/api-server.js'
 import { leaseTakeoverMs, nodeNotReadyMs } from '../../src/config/outage/cluster-parts.js'
 import { etcdElectionMs } from '../../src/config/outage/etcd.js'
-import { nothing, type Span, slowestOf, span, unbounded } from '../../src/config/outage/span.js'
-import { proxyFrozenMs, proxyStoppedMs, virtualIpHandOverMs, virtualIpMoveMs } from '../../src/config/outage/virtual-ip.js'
 import { timings } from '../../src/config/timing.js'
 import { balancerKinds, type Cluster, controlPlanes, timingNames } from '../../src/model/cluster.js'
+import { nothing, type Span, slowestOf, span, unbounded } from '../../src/model/span.js'
+import { proxyFrozenMs, proxyStoppedMs, virtualIpHandOverMs, virtualIpMoveMs } from '../../src/virtual-ip/keepalived/outages.js'
 
 const { fast, standard, 'wide-area': wide } = timings
 const check = { ...standard.backendCheck, intervalMs: 1000, fastIntervalMs: 1000, timeoutMs: 1000, fall: 2 }

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import type { Cluster, RoutedEntry } from '../../src/model/cluster.js'
 import { renderHaproxy } from '../../src/render/haproxy.js'
-import { renderKeepalived } from '../../src/render/keepalived.js'
 import { renderKubeadmConfig, withoutEndpoint } from '../../src/render/kubeadm.js'
+import { renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
 import { fast, named, stacked } from './clusters.js'
 
 const previous: RoutedEntry = { address: '10.99.0.10', port: 6443, virtualRouterId: 77 }

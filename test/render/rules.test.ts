@@ -8,7 +8,6 @@ import { dnsReplicas } from '../../src/render/coredns.js'
 import { entryOnNodes, kubeletServerUrl, podsEntry, proxyPlace } from '../../src/render/endpoint.js'
 import { etcdClusterToken, initialCluster } from '../../src/render/etcd.js'
 import { renderHaproxy } from '../../src/render/haproxy.js'
-import { masterDownMs, priorityOf, renderKeepalived } from '../../src/render/keepalived.js'
 import {
   renderApiServerAddress,
   renderEtcdPatch,
@@ -22,6 +21,7 @@ import type { RenderOptions } from '../../src/render/options.js'
 import { networkFiles } from '../../src/render/routes.js'
 import { dnsServiceIp, kubernetesServiceIp } from '../../src/render/subnet.js'
 import { renderSysctl } from '../../src/render/sysctl.js'
+import { masterDownMs, priorityOf, renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
 import { base, colocated, externalEtcd, fast, named, podCidrOf, stacked } from './clusters.js'
 
 const balancersOnly = (count: number): Cluster =>

@@ -5,9 +5,9 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { fakeFleet } from '../../src/machine/fake.js'
 import { guestScript } from '../../src/machine/guest-script.js'
-import { keepalivedConfigPath } from '../../src/render/keepalived.js'
 import { parsePackageUpdate, updateBalancerPackages } from '../../src/steps/balancer-packages.js'
 import type { StepContext } from '../../src/steps/context.js'
+import { keepalivedConfigPath } from '../../src/virtual-ip/keepalived/config.js'
 import { stacked } from '../render/clusters.js'
 
 it('reads what apt would install, and what an interrupted update has left', () => {

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
 import { fakeFleet } from '../../src/machine/fake.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { keepalivedConfigPath } from '../../src/render/keepalived.js'
 import { machineFiles } from '../../src/render/machine-files.js'
 import { takeOverBalancers } from '../../src/steps/balancer-takeover.js'
 import { recordPath } from '../../src/steps/edits/last-written.js'
+import { keepalivedConfigPath } from '../../src/virtual-ip/keepalived/config.js'
 import { fast, named, stacked } from '../render/clusters.js'
 
 /** `fails`: the output of each verb that fails, by "VERB MACHINE". */

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import type { FileSpec } from '../../src/machine/machine.js'
-import { keepalivedConfigPath, renderKeepalived } from '../../src/render/keepalived.js'
+import type { FileSpec } from '../../src/model/managed-file.js'
 import { introduceBalancers, releaseVirtualIp } from '../../src/steps/balancer.js'
 import type { StepContext } from '../../src/steps/context.js'
+import { keepalivedConfigPath, renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
 import { fast, named, stacked } from '../render/clusters.js'
 
 const lb3 = { ...named(stacked(), 'lb-2'), name: 'lb-3', address: '10.99.0.13' }

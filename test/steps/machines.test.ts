@@ -1,8 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { sha256 } from '../../src/base/sha256.js'
-import type { FileSpec } from '../../src/machine/machine.js'
-import { keepalivedConfigPath } from '../../src/render/keepalived.js'
-import type { ManagedFile } from '../../src/render/managed-file.js'
+import type { FileSpec, ManagedFile } from '../../src/model/managed-file.js'
 import { retireBalancer } from '../../src/steps/balancer.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { recordPath } from '../../src/steps/edits/last-written.js'
@@ -11,6 +9,7 @@ import { configureMachine } from '../../src/steps/machines.js'
 import { nothingPending, pendingPath } from '../../src/steps/pending.js'
 import { keepCopies } from '../../src/steps/replaced-files.js'
 import { entryConfigPaths } from '../../src/steps/units.js'
+import { keepalivedConfigPath } from '../../src/virtual-ip/keepalived/config.js'
 
 const files: ManagedFile[] = [
   { path: '/etc/systemd/system/haproxy.service.d/quorate.conf', content: '[Service]\n', unit: 'haproxy.service' },

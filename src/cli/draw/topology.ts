@@ -149,6 +149,7 @@ const fork = (from: number, to: readonly number[], pen: Pen): string => {
 const entryText = (cluster: Cluster): string =>
   ({
     'haproxy-keepalived': 'virtual IP, haproxy + keepalived',
+    'haproxy-pacemaker': 'virtual IP, haproxy + Pacemaker',
     'nginx-keepalived': 'virtual IP, nginx + keepalived',
     'node-local': cluster.hosted ? `a proxy on every node, API servers in ${cluster.hosted.host.name}` : 'a proxy of its own on every node',
     external: 'a balancer of yours',

@@ -1,6 +1,6 @@
 import type { Hosted } from '../../model/cluster.js'
+import { type Span, span } from '../../model/span.js'
 import type { Timing } from '../../model/timing.js'
-import { type Span, span } from './span.js'
 
 type BackendCheck = Pick<Timing['backendCheck'], 'intervalMs' | 'fastIntervalMs' | 'timeoutMs' | 'fall'>
 

@@ -1,5 +1,5 @@
+import { type Span, span } from '../../model/span.js'
 import type { Timing } from '../../model/timing.js'
-import { type Span, span } from './span.js'
 
 /**
  * The leader of controller-manager or scheduler ended. Its lease expires, minus the time since its last renewal. A standby checks once per

@@ -1,5 +1,5 @@
+import { type Span, span } from '../../model/span.js'
 import type { Timing } from '../../model/timing.js'
-import { type Span, span } from './span.js'
 
 /**
  * The leader ended. Each follower waits for a random time of one to two election timeouts since the last heartbeat (raft,

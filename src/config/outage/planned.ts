@@ -1,10 +1,10 @@
 import { apiServerCount, balancers, type Cluster, etcdMachines, hasVirtualIp } from '../../model/cluster.js'
 import type { Interrupted } from '../../model/plan.js'
+import { nothing, type Span, slowestOf, span, unbounded } from '../../model/span.js'
+import { virtualIpHandOverMs } from '../../virtual-ip/keepalived/outages.js'
 import { timingOf } from '../timing.js'
 import { apiServerRestartMs, apiServerStoppedMs } from './api-server.js'
 import { etcdHandOverMs } from './etcd.js'
-import { nothing, type Span, slowestOf, span, unbounded } from './span.js'
-import { virtualIpHandOverMs } from './virtual-ip.js'
 
 /** Outage of new connections to the API while a planned change restarts these parts of one machine. */
 export const plannedOutage = (cluster: Cluster, parts: ReadonlySet<Interrupted>): Span => {

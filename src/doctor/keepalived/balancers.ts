@@ -1,6 +1,6 @@
 import { posix } from 'node:path'
-import type { VrrpTimes } from '../../config/outage/virtual-ip.js'
 import type { LiveHost } from '../../model/survey.js'
+import type { VrrpTimes } from '../../virtual-ip/keepalived/outages.js'
 import { placeOf, type Site, type SourceFile } from '../program.js'
 import { apiProxiesIn } from '../proxy/api-proxies.js'
 import type { ApiProxy } from '../proxy/summary.js'

@@ -1,4 +1,4 @@
-import { span } from '../../config/outage/span.js'
+import { span } from '../../model/span.js'
 import { seriousOutageMs, spanText } from '../finding.js'
 import type { Rule, Site } from '../program.js'
 import { at, nameOfKubernetes } from './balancers.js'

@@ -1,5 +1,5 @@
-import { inTurn, type Span } from '../../config/outage/span.js'
-import { failedChecksMs, missedAdvertsMs, releasedMs } from '../../config/outage/virtual-ip.js'
+import { inTurn, type Span } from '../../model/span.js'
+import { failedChecksMs, missedAdvertsMs, releasedMs } from '../../virtual-ip/keepalived/outages.js'
 import { seriousOutageMs, spanText } from '../finding.js'
 import type { Rule } from '../program.js'
 import { apiBalancersOf, at, type Balancer, isDown, lineOf, takeoverTimesOf } from './balancers.js'

@@ -1,5 +1,6 @@
 import { sha256 } from '../../base/sha256.js'
-import type { FileSpec, Machine } from '../../machine/machine.js'
+import type { Machine } from '../../machine/machine.js'
+import type { FileSpec } from '../../model/managed-file.js'
 import { stampPath } from '../stamp.js'
 import type { Versions } from './compare.js'
 

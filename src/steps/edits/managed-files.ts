@@ -1,7 +1,7 @@
 import { sha256 } from '../../base/sha256.js'
+import type { ManagedFile } from '../../model/managed-file.js'
 import type { MachineFacts } from '../../model/observed.js'
 import { identityPath } from '../../render/identity.js'
-import type { ManagedFile } from '../../render/managed-file.js'
 import { kubeletConfigPath, kubeletFields } from '../../render/worker-kubelet.js'
 import type { StepContext } from '../context.js'
 import { ownersFiles } from '../replaced-files.js'

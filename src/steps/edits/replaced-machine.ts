@@ -1,5 +1,6 @@
 import { guestScript } from '../../machine/guest-script.js'
-import type { FileSpec, Machine } from '../../machine/machine.js'
+import type { Machine } from '../../machine/machine.js'
+import type { FileSpec } from '../../model/managed-file.js'
 import type { Edit } from '../../model/plan.js'
 import type { StepWork } from '../step.js'
 import { compare } from './compare.js'

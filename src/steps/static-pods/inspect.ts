@@ -1,6 +1,7 @@
 import { sha256 } from '../../base/sha256.js'
 import { guestScript } from '../../machine/guest-script.js'
-import type { FileSpec, Machine } from '../../machine/machine.js'
+import type { Machine } from '../../machine/machine.js'
+import type { FileSpec } from '../../model/managed-file.js'
 import { problemError } from '../../model/problem.js'
 import { kubeadmConfigPath, kubeadmPatchesDir } from '../../render/kubeadm.js'
 import { optionalPatchMark } from '../../render/part-files.js'

@@ -1,6 +1,7 @@
 import { dirname } from 'node:path'
 import { guestScript } from '../../machine/guest-script.js'
-import type { FileSpec, Machine } from '../../machine/machine.js'
+import type { Machine } from '../../machine/machine.js'
+import type { FileSpec } from '../../model/managed-file.js'
 import { etcdDiskMarker } from '../../render/etcd.js'
 import { kubeadmPatchesDir } from '../../render/kubeadm.js'
 import { partsDir } from '../../render/part.js'

@@ -1,5 +1,5 @@
 import { sha256 } from '../../base/sha256.js'
-import { type ManagedFile, pkiDir } from '../../render/managed-file.js'
+import { type ManagedFile, pkiDir } from '../../model/managed-file.js'
 import type { StepContext } from '../context.js'
 import type { StepWork } from '../step.js'
 

@@ -1,5 +1,5 @@
 import { backendDetectMs, backendFailedMs, connectWaitMs, keptConnectionMs } from '../../../config/outage/api-server.js'
-import type { Span } from '../../../config/outage/span.js'
+import type { Span } from '../../../model/span.js'
 import { seriousOutageMs, spanText } from '../../finding.js'
 import { editsOf } from '../../proxy/correction.js'
 import { clientPing, longConnectMs, seconds } from '../../proxy/timeouts.js'

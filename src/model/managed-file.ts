@@ -1,4 +1,10 @@
-import type { FileSpec } from '../machine/machine.js'
+/** Desired state of one file. It is written atomically. */
+export interface FileSpec {
+  path: string
+  content: string | Uint8Array
+  /** Default 0o644. Keys and kubeconfigs are 0o600. */
+  mode?: number
+}
 
 /**
  * A file that quorate manages on a machine, and the unit that reads it. If the file changes while the unit runs, the unit is restarted or

@@ -1,5 +1,5 @@
+import { inTurn, type Span, span } from '../../model/span.js'
 import type { Timing } from '../../model/timing.js'
-import { inTurn, type Span, span } from './span.js'
 
 /** Other machines learn the new hardware address from the gratuitous ARP; measured 0 to 0.04 s after the move. */
 const announceMs = 50
@@ -63,7 +63,7 @@ export const failedChecksMs = ({ intervalMs, fall }: { intervalMs: number; fall:
   return span((fall - 1) * intervalMs + runMs, intervalMs + (fall - 1) * periodMs + runMs, because)
 }
 
-/** How often the holder announces the address even without a conflict (render/keepalived.ts). */
+/** How often the holder announces the address even without a conflict (config.ts). */
 export const announceAgainMs = 1000
 
 /**

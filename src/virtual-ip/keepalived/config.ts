@@ -1,9 +1,9 @@
-import { announceAgainMs } from '../config/outage/virtual-ip.js'
-import { balancers, type Cluster, entriesOf, type MachineSpec, type RoutedEntry } from '../model/cluster.js'
-import type { Timing } from '../model/timing.js'
-import { wholeSeconds } from './duration.js'
-import { proxyAlivePath, proxyAlivePort } from './haproxy.js'
-import { libexec } from './managed-file.js'
+import { wholeSeconds } from '../../base/duration.js'
+import { balancers, type Cluster, entriesOf, type MachineSpec, type RoutedEntry } from '../../model/cluster.js'
+import { libexec } from '../../model/managed-file.js'
+import { proxyAlivePath, proxyAlivePort } from '../../model/proxy.js'
+import type { Timing } from '../../model/timing.js'
+import { announceAgainMs } from './outages.js'
 
 export const keepalivedConfigPath = '/etc/keepalived/keepalived.conf'
 export const proxyHealthCheck = `${libexec}/proxy-health-check`

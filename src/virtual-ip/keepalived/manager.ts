@@ -1,0 +1,9 @@
+import type { VirtualIpManager } from '../manager.js'
+
+/** Each balancer takes the address if it hears no other that has it. So one suffices, and a partition leads to several holders. */
+export const keepalived: VirtualIpManager = {
+  id: 'keepalived',
+  title: 'keepalived',
+  units: ['keepalived.service'],
+  needed: () => 1,
+}

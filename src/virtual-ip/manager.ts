@@ -1,0 +1,14 @@
+/**
+ * What moves the virtual IP between the balancers, as data and pure functions. Other folders call `managerOf`, and never ask which manager
+ * it returns.
+ */
+export interface VirtualIpManager {
+  /** As in `spec.balancer`. */
+  id: string
+  /** For messages. */
+  title: string
+  /** Its systemd services, in the order of their start. */
+  units: readonly string[]
+  /** How many of this number of balancers must work, so that one of them has the address. */
+  needed: (balancerCount: number) => number
+}

@@ -1,0 +1,10 @@
+import { quorumOf } from '../../model/cluster.js'
+import type { VirtualIpManager } from '../manager.js'
+
+/** A majority of the balancers decides which one has the address. Without a majority, none has it. */
+export const pacemaker: VirtualIpManager = {
+  id: 'pacemaker',
+  title: 'Pacemaker',
+  units: ['corosync.service', 'pacemaker.service'],
+  needed: quorumOf,
+}
