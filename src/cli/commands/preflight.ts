@@ -8,8 +8,6 @@ export const untestedFlag: FlagSpec = {
   about: 'Accept hosts with an operating system that was not tested',
 }
 
-const counted = (count: number, what: string): string => `${count} ${what}${count === 1 ? '' : 's'}`
-
 export const preflight = defineCommand({
   path: 'preflight',
   summary: 'Check whether existing hosts can become a cluster',
@@ -32,12 +30,16 @@ export const preflight = defineCommand({
     )
     const errors = result.problems.filter((one) => one.severity === 'error').length
     if (!(await printStructured(result, given.flags.output, context))) {
-      const [{ hostTable }, { problemsText }] = await Promise.all([import('../draw/hosts.js'), import('../problems.js')])
+      const [{ hostTable }, { problemsText }, { plural }] = await Promise.all([
+        import('../draw/hosts.js'),
+        import('../problems.js'),
+        import('../../report/format.js'),
+      ])
       context.out.write(hostTable(result.hosts))
       if (result.problems.length > 0) context.out.write(`\n${problemsText(result.problems, context.outPalette, () => undefined)}`)
       const warnings = result.problems.length - errors
-      const verdict = errors === 0 ? 'The hosts are ready' : counted(errors, 'error')
-      context.out.write(`\n${verdict}${warnings > 0 ? `, ${counted(warnings, 'warning')}` : ''} (${duration(result.ms)}).\n`)
+      const verdict = errors === 0 ? 'The hosts are ready' : plural(errors, 'error')
+      context.out.write(`\n${verdict}${warnings > 0 ? `, ${plural(warnings, 'warning')}` : ''} (${duration(result.ms)}).\n`)
     }
     return errors === 0 ? 0 : 4
   },

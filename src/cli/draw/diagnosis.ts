@@ -1,10 +1,9 @@
 import type { Diagnosis } from '../../doctor/examine.js'
 import type { Finding } from '../../doctor/finding.js'
 import { nameOf } from '../../doctor/site.js'
+import { plural } from '../../report/format.js'
 import { wrap } from '../help.js'
 import { cutTo, type Palette } from '../style.js'
-
-const counted = (count: number, word: string): string => `${count} ${word}${count === 1 ? '' : 's'}`
 
 const placeText = ({ host, at }: Finding): string => (at ? `${nameOf({ host, path: at.file })}:${at.line}` : (host ?? ''))
 
@@ -63,8 +62,8 @@ const summaryLines = ({ findings, silenced, examined, isLive }: Diagnosis, paint
   const errors = findings.filter(({ severity }) => severity === 'error').length
   const hosts = new Set(examined.flatMap(({ host }) => host ?? [])).size
   const programs = [...new Set(examined.flatMap((one) => one.programs))].join(', ')
-  const verdict = findings.length === 0 ? 'No findings' : `${counted(errors, 'error')}, ${counted(findings.length - errors, 'warning')}`
-  const where = examined.length > 0 ? ` in ${counted(examined.length, 'file')}${hosts > 1 ? ` of ${hosts} hosts` : ''} (${programs})` : ''
+  const verdict = findings.length === 0 ? 'No findings' : `${plural(errors, 'error')}, ${plural(findings.length - errors, 'warning')}`
+  const where = examined.length > 0 ? ` in ${plural(examined.length, 'file')}${hosts > 1 ? ` of ${hosts} hosts` : ''} (${programs})` : ''
   return [
     ...wrap(`${verdict}${where}${silenced.length > 0 ? `; ${silenced.length} silenced` : ''}.`, columns).map(paint.bold),
     ...(findings[0] ? [`${paint.dim('more:')} quorate explain ${findings[0].rule}`] : []),

@@ -2,8 +2,7 @@ import { printable } from '../../doctor/printable.js'
 import { hasVirtualIp } from '../../model/cluster.js'
 import type { ObservedCluster } from '../../operate/commands/observe.js'
 import { userEndpointUrl } from '../../render/endpoint.js'
-
-const counted = (count: number, word: string): string => `${count} ${word}${count === 1 ? '' : 's'}`
+import { plural } from '../../report/format.js'
 
 /** The result of `quorate adopt --observe`. `login`: the flags with which the hosts were reached. */
 export const observedText = ({ cluster, unexamined }: ObservedCluster, login: string): string => {
@@ -18,7 +17,7 @@ export const observedText = ({ cluster, unexamined }: ObservedCluster, login: st
   ]
   const width = (column: number): number => Math.max(...rows.map((row) => row[column]?.length ?? 0)) + 2
   const errors = observed.findings.filter(({ severity }) => severity === 'error').length
-  const found = `doctor finds ${counted(errors, 'error')} and ${counted(observed.findings.length - errors, 'warning')}.`
+  const found = `doctor finds ${plural(errors, 'error')} and ${plural(observed.findings.length - errors, 'warning')}.`
   const behind = hasVirtualIp(cluster) ? ` (${cluster.balancer.replace('-', ' and ')})` : ''
   return [
     ...rows.map(([machine = '', address = '', roles]) => `${machine.padEnd(width(0))}${address.padEnd(width(1))}${roles}`),

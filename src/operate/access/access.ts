@@ -18,6 +18,11 @@ export interface Access {
   close(): Promise<void>
 }
 
+export const issueCredentials = async (pki: Pki | KeptPki, cluster: Cluster): Promise<Credentials> => ({
+  api: await pki.adminTls(),
+  etcd: await pki.etcdTls(cluster),
+})
+
 /**
  * Does not connect yet. The credentials are issued by `pki`, or are those of an observed cluster. `host`: the connections to the host cluster
  * of a hosted control plane.
@@ -27,7 +32,7 @@ export const openAccess = async (
   pki: Pki | KeptPki | undefined,
   host?: Connections,
 ): Promise<Access> => {
-  const issued = pki && { api: await pki.adminTls(), etcd: await pki.etcdTls(cluster) }
+  const issued = pki && (await issueCredentials(pki, cluster))
   const credentials = cluster.observed ? (await readObserved(state))?.credentials : issued
   const connections =
     credentials && openConnections({ cluster, fleet, adminTls: credentials.api, etcdTls: credentials.etcd, ...(host ? { host } : {}) })

@@ -10,6 +10,7 @@ import type { Emit } from '../../model/event.js'
 import type { Excused } from '../../model/excused.js'
 import type { MachineFacts } from '../../model/observed.js'
 import { problem, problemError } from '../../model/problem.js'
+import type { Connections } from '../../observe/connections.js'
 import { observeMachine, unreachableFacts } from '../../observe/machine-facts.js'
 import { findPki, type KeptPki, openPki, type Pki } from '../../pki/pki.js'
 import { identityFile, issuedAgain } from '../../render/identity.js'
@@ -18,7 +19,8 @@ import type { StepContext } from '../../steps/context.js'
 import { questionsAbout } from '../../steps/questions.js'
 import type { Permissions } from '../options.js'
 import { begunMachines, possibleFiles, readIntended } from '../state/applied.js'
-import { type Access, openAccess } from './access.js'
+import type { Credentials } from '../state/observed.js'
+import { type Access, issueCredentials, openAccess } from './access.js'
 import { formerBalancers } from './former-balancers.js'
 import { openHost } from './host.js'
 import { interfaceOf } from './interface.js'
@@ -187,4 +189,15 @@ export const openSession = async ({ cluster, fleet, state }: Omit<Target, 'lab'>
       await host?.close()
     },
   }
+}
+
+/** The authorities may have changed since the session was opened. Throws cluster-not-built if this computer has no keys for the cluster. */
+export const currentAccess = async ({
+  cluster,
+  pki,
+  credentials,
+  connections,
+}: Pick<Session, 'cluster' | 'pki' | 'credentials' | 'connections'>): Promise<Credentials & { connections: Connections }> => {
+  if (!credentials || !connections) throw problemError('cluster-not-built', { cluster: cluster.name })
+  return { ...(pki ? await issueCredentials(pki, cluster) : credentials), connections }
 }

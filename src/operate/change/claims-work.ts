@@ -11,7 +11,7 @@ import { ProblemError, problemError } from '../../model/problem.js'
 import type { ObserveOptions } from '../../observe/cluster-facts.js'
 import { awaitApi } from '../../steps/control-plane.js'
 import type { StepWork } from '../../steps/step.js'
-import type { Session } from '../access/session.js'
+import { currentAccess, type Session } from '../access/session.js'
 
 const deadlineMs = 240_000
 /** Checks use the same processors as the starting pods. Measured: with five checks per second, pods start later than with two. */
@@ -19,11 +19,9 @@ const everyMs = 500
 
 /** Options to observe a running cluster. Throws cluster-not-built if this computer has no keys for it. */
 export const observing = async (session: Session): Promise<ObserveOptions> => {
-  const { pki, credentials, connections, cluster, fleet, ctx } = session
-  if (!credentials || !connections) throw problemError('cluster-not-built', { cluster: cluster.name })
-  // The authorities may have changed since the session was opened.
-  const tls = { adminTls: (await pki?.adminTls()) ?? credentials.api, etcdTls: (await pki?.etcdTls(cluster)) ?? credentials.etcd }
-  return { cluster, fleet, connections, ...tls, ...(ctx.signal ? { signal: ctx.signal } : {}) }
+  const { cluster, fleet, ctx } = session
+  const { api, etcd, connections } = await currentAccess(session)
+  return { cluster, fleet, connections, adminTls: api, etcdTls: etcd, ...(ctx.signal ? { signal: ctx.signal } : {}) }
 }
 
 /**

@@ -27,7 +27,7 @@ import { importLeaves } from '../../pki/share-leaves.js'
 import { parseEncryption, readEncryption, sharedKeysPath, unencrypted } from '../../render/encryption.js'
 import { userEndpointUrl } from '../../render/endpoint.js'
 import { sharedLeavesPath } from '../../render/identity.js'
-import { ownerOf } from '../access/ownership.js'
+import { type Owner, ownerOf } from '../access/ownership.js'
 import { targetOf } from '../access/place.js'
 import { withSession } from '../access/target.js'
 import { changing } from '../change/locks.js'
@@ -86,16 +86,16 @@ export const adopt = async (request: AdoptRequest): Promise<Adopted> => {
         what: `quorate manages this cluster as ${known}`,
         remedy: 'leave out --name',
       })
-    return await adoptFrom(machine, ssh, request)
+    return await adoptFrom(machine, ssh, request, owner)
   } finally {
     await machine.close()
   }
 }
 
 /** The same for an open connection, whose login `ssh` is used for all machines. */
-export const adoptFrom = async (machine: Machine, ssh: SshAccess, options: ChangeOptions): Promise<Adopted> => {
+export const adoptFrom = async (machine: Machine, ssh: SshAccess, options: ChangeOptions, owner?: Owner): Promise<Adopted> => {
   const { address } = machine
-  const { applied, intended } = await ownerOf(machine)
+  const { applied, intended } = owner ?? (await ownerOf(machine))
   const latest = intended ?? applied
   if (!latest) throw problemError('adopt-not-possible', { address, reason: 'it has no record of an applied cluster' })
   if (latest.cluster.hosted) {
