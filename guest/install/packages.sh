@@ -1,7 +1,10 @@
 #!/bin/sh
 # Installs the Debian packages that this host lacks. The services of new packages stay off until they are configured; every other service
 # of the host keeps running.
-: "${wanted:?one line for each program: program, service or -, packages}"
+#   wanted   one line for each group: programs, services or -, packages. Commas separate programs and services. A package A|B is the first
+#            that the distribution has
+#   archive  a repository from guest/lab/pack-repository.sh, which is used instead of those of the host. Empty = none
+: "${wanted:?}" "${archive?}"
 set -eu
 state=/var/lib/quorate
 # Services that are masked while apt runs. If this script is killed or the host reboots, they stay off, and the next run cleans up.
@@ -17,21 +20,34 @@ finish() {
   rm -f "$mark"
 }
 
-if [ -e "$mark" ]; then
-  DEBIAN_FRONTEND=noninteractive dpkg --configure -a >&2
-  finish
-fi
-
 missing=
 record=
 : > "$mark.next"
-while read -r program unit packages; do
-  command -v "$program" > /dev/null 2>&1 && continue
+if [ -e "$mark" ]; then
+  if DEBIAN_FRONTEND=noninteractive dpkg --configure -a >&2; then
+    finish
+  else
+    # Some packages were unpacked before those that they depend on.
+    missing=--fix-broken
+    cat "$mark" > "$mark.next"
+  fi
+fi
+
+while read -r programs units packages; do
+  lacks=
+  for program in $(echo "$programs" | tr , ' '); do command -v "$program" > /dev/null 2>&1 || lacks=yes; done
+  [ -z "$lacks" ] && continue
   missing="$missing $packages"
-  record="$record$unit $packages
+  # Packages and services that exist already belong to the owner of the host.
+  new=
+  for package in $(echo "$packages" | tr '|' ' '); do
+    dpkg-query -s "$package" 2> /dev/null | grep -q '^Status: .* installed$' || new="$new $package"
+  done
+  [ -z "$new" ] || record="$record$units$new
 "
-  # A service with this name that exists already belongs to the owner of the host.
-  [ "$unit" = - ] || systemctl cat "$unit" > /dev/null 2>&1 || echo "$unit" >> "$mark.next"
+  for unit in $(echo "$units" | tr , ' '); do
+    [ "$unit" = - ] || systemctl cat "$unit" > /dev/null 2>&1 || echo "$unit" >> "$mark.next"
+  done
 done << END
 $wanted
 END
@@ -43,11 +59,33 @@ fi
 mv "$mark.next" "$mark"
 while read -r unit; do systemctl mask --quiet "$unit" 2>/dev/null; done < "$mark"
 
+if [ -n "$archive" ]; then
+  repository=${archive%.tar}
+  trap 'rm -rf "$archive" "$repository"' EXIT
+  mkdir -p "$repository/lists/partial"
+  tar -xf "$archive" -C "$repository"
+  echo "deb [trusted=yes] file:$repository ./" > "$repository/sources.list"
+  # Like its root file system, the packages of a lab machine are written without waiting for the disk after each file.
+  cat > "$repository/apt.conf" << END
+Dir::Etc::SourceList "$repository/sources.list";
+Dir::Etc::SourceParts "-";
+Dir::State::Lists "$repository/lists";
+APT::Sandbox::User "root";
+DPkg::Options { "--force-unsafe-io"; };
+END
+  export APT_CONFIG="$repository/apt.conf"
+fi
+
 install() {
+  chosen=
+  for names in $missing; do
+    while [ "$names" != "${names#*|}" ] && ! LC_ALL=C apt-cache policy "${names%%|*}" | grep -q 'Candidate: [0-9]'; do names=${names#*|}; done
+    chosen="$chosen ${names%%|*}"
+  done
   # needrestart would restart services of the host after an upgrade of a library.
   # shellcheck disable=SC2086 # a list of packages
   DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 \
-    apt-get install -y -qq --no-install-recommends --no-remove -o DPkg::Lock::Timeout=120 $missing < /dev/null >&2
+    apt-get install -y -qq --no-install-recommends --no-remove -o DPkg::Lock::Timeout=120 $chosen < /dev/null >&2
 }
 # Waits for another program that updates the lists of packages, for example after a boot. apt itself waits only for the lock of dpkg.
 update() {
@@ -61,5 +99,6 @@ update() {
 failed=
 printf %s "$record" >> $installed
 install || { update && install; } || failed=yes
+[ -z "$archive" ] || sync -f /usr
 finish
 [ -z "$failed" ]

@@ -64,14 +64,19 @@ const unpackAll = async (folder: string, root: string, signal?: AbortSignal): Pr
     await runProcess(['sh', '-c', script, 'sh', join(folder, name), root], { timeoutMs: 300_000, ...(signal ? { signal } : {}) })
 }
 
-const unpackFrom = (source: DebianSource, packages: readonly string[], root: string, signal?: AbortSignal): Promise<void> =>
+type Use = (folder: string) => Promise<void>
+
+const downloadFrom = (source: DebianSource, packages: readonly string[], use: Use, signal?: AbortSignal): Promise<void> =>
   inFolder(async (dir) => {
     for (const args of [['update'], ['install', '--yes', '--download-only', '--no-install-recommends', ...packages]]) {
       const result = await aptGet(dir, source, args, signal)
       if (result.exit !== 0) throw failure(source, packages.join(', '), result)
     }
-    await unpackAll(join(dir, 'var/cache/apt/archives'), root, signal)
+    await use(join(dir, 'var/cache/apt/archives'))
   })
+
+const unpackFrom = (source: DebianSource, packages: readonly string[], root: string, signal?: AbortSignal): Promise<void> =>
+  downloadFrom(source, packages, (folder) => unpackAll(folder, root, signal), signal)
 
 /** Ubuntu has Debian's keys only in a package, which is unpacked in `dir` instead of being installed. */
 const ownKeyring = async (dir: string, signal?: AbortSignal): Promise<string> => {
@@ -123,3 +128,7 @@ export const withDebianSource = <T>(
 /** Unpacks packages and their dependencies in the new folder `root`. Runs none of their scripts. Throws as `withDebianSource`. */
 export const unpackDebian = (suite: string, packages: readonly string[], root: string, options: DebianOptions = {}): Promise<void> =>
   withDebianSource(suite, options, (source) => unpackFrom(source, packages, root, options.signal))
+
+/** Downloads packages and their dependencies to a temporary folder. Throws as `withDebianSource`. */
+export const withDownloaded = (suite: string, packages: readonly string[], options: DebianOptions, use: Use): Promise<void> =>
+  withDebianSource(suite, options, (source) => downloadFrom(source, packages, use, options.signal))

@@ -7,7 +7,7 @@ import { ProblemError, problemError } from '../model/problem.js'
 import { type ArchiveIndex, indexName } from './archive-index.js'
 import type { ReadyBundle } from './bundle.js'
 import type { Cache } from './cache.js'
-import { labRootfsLabels } from './lab-rootfs.js'
+import { labLabels } from './lab-rootfs.js'
 import { readManifest } from './manifest.js'
 import { shownStep } from './progress.js'
 import { digestsOfObjects, readyBundles, readyName } from './ready.js'
@@ -24,7 +24,7 @@ export interface ArchiveOptions {
 }
 
 const indexOf = async (cache: Cache, bundles: readonly { key: string; bundle: ReadyBundle }[], pinsDir?: string): Promise<ArchiveIndex> => {
-  const forLabs = await digestsOfObjects(cache.root, (await labRootfsLabels(pinsDir)).filter(cache.find))
+  const forLabs = await digestsOfObjects(cache.root, (await labLabels(pinsDir)).filter(cache.find))
   const ready: Record<string, string> = {}
   for (const { key, bundle } of bundles) {
     const name = readyName(key, bundle.source)
@@ -50,7 +50,7 @@ const sizeOf = async (cache: Cache, labels: readonly string[]): Promise<number> 
 }
 
 /**
- * Writes every finished bundle of these pins and the root file systems of labs into one archive, atomically. Compares the files in the cache with their digests first. Throws
+ * Writes every finished bundle of these pins and the root file systems and packages of labs into one archive, atomically. Compares the files in the cache with their digests first. Throws
  * cache-disk-full, digest-mismatch (several as an AggregateError), bundle-incomplete.
  */
 export const exportBundle = async (

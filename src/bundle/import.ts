@@ -7,7 +7,7 @@ import type { ReadyBundle } from './bundle.js'
 import { type Cache, type ProduceOptions, syncTree } from './cache.js'
 import type { ArchiveOptions } from './export.js'
 import { convertBundle } from './former-bundle.js'
-import { labRootfsLabels } from './lab-rootfs.js'
+import { labLabels } from './lab-rootfs.js'
 import { recordOwners } from './manifest.js'
 import { pinsDir as ownPins } from './pins.js'
 import { shownStep } from './progress.js'
@@ -43,7 +43,7 @@ export const importBundle = async (
     const reason = `it holds Kubernetes ${index.kubernetesVersion}, which this version of quorate does not offer`
     throw problemError('invalid-bundle-archive', { path, reason })
   }
-  const forLabs = (await labRootfsLabels(pinsDir)).filter((label) => forLab && label in index.objects)
+  const forLabs = (await labLabels(pinsDir)).filter((label) => forLab && label in index.objects)
   const labels = [
     ...new Set([...[...bundles.map(([, bundle]) => bundle), ...former].flatMap((bundle) => Object.keys(bundle.objects)), ...forLabs]),
   ].sort()
@@ -83,8 +83,8 @@ export const importBundle = async (
   return { items: labels.length }
 }
 
-/** The root file systems and containerd's folder. Their files have several owners. */
-const isOnlyForLabs = (label: string): boolean => /^(rootfs|store)-/.test(label)
+/** The root file systems and containerd's folder, whose files have several owners, and Debian's packages. */
+const isOnlyForLabs = (label: string): boolean => /^(rootfs|store|packages)-/.test(label)
 
 const withoutLabParts = ({ rootfs: _, containerd: __, objects, ...rest }: ReadyBundle): ReadyBundle => ({
   ...rest,

@@ -3,8 +3,10 @@ import { join } from 'node:path'
 import { defaults } from '../config/defaults.js'
 import { type LabSystem, labSystems } from '../model/cluster.js'
 import type { Emit } from '../model/event.js'
+import { managers } from '../virtual-ip/managers.js'
 import type { Bundle } from './bundle.js'
 import { type Cache, openCache } from './cache.js'
+import { labPackagesLabel } from './lab-packages.js'
 import { type Pins, pinsDir, readPins } from './pins.js'
 import { ensureRootfs, rootfsLabel } from './rootfs.js'
 import { asDiskFull } from './space.js'
@@ -19,6 +21,12 @@ const debianOf = async (os: LabSystem, dir: string): Promise<Pins['debian']> => 
 /** Labels of the root file systems that `labRootfs` has created or would create. */
 export const labRootfsLabels = (dir: string = pinsDir): Promise<string[]> =>
   Promise.all(labSystems.map(async (os) => rootfsLabel(await debianOf(os, dir))))
+
+/** Labels of all that only some labs need, and that therefore belongs to no bundle. */
+export const labLabels = async (dir: string = pinsDir): Promise<string[]> => [
+  ...(await labRootfsLabels(dir)),
+  ...Object.values(suites).flatMap((suite) => managers.map(({ packages }) => labPackagesLabel(suite, packages))),
+]
 
 /** Earlier versions of quorate left the load balancers enabled if the computer had no systemctl. */
 const startsBalancers = async (rootfs: string): Promise<boolean> =>

@@ -1,7 +1,7 @@
 import { lstat, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Cache } from './cache.js'
-import { labRootfsLabels } from './lab-rootfs.js'
+import { labLabels } from './lab-rootfs.js'
 import { readyBundles, readyName } from './ready.js'
 
 export interface Pruned {
@@ -46,7 +46,7 @@ export const pruneCache = async (cache: Cache, { used, pinsDir, dryRun = false }
   const objects = join(cache.root, 'objects')
   const ready = await readyBundles(cache.root, pinsDir)
   const ofBundles = ready.flatMap(({ bundle }) => Object.keys(bundle.objects))
-  const needed = new Set([...ofBundles, ...(await labRootfsLabels(pinsDir))])
+  const needed = new Set([...ofBundles, ...(await labLabels(pinsDir))])
   const paths = [...used, await readFile('/proc/self/mounts', 'utf8')]
   const names: string[] = []
   for (const label of (await readdir(objects).catch(() => [])).sort()) {

@@ -9,9 +9,9 @@ import type { MachineFacts } from '../model/observed.js'
 import type { Interrupted } from '../model/plan.js'
 import { problem, problemError } from '../model/problem.js'
 import type { StepContext } from './context.js'
+import { installingMark, missingPrograms } from './packaged-programs.js'
 import { stampPath } from './stamp.js'
 import type { StepWork } from './step.js'
-import { missingPrograms } from './units.js'
 
 /**
  * Folder for uploaded programs until they are installed. It is on the same file system as the installed programs, so that they can be
@@ -75,6 +75,7 @@ export const uploadPrograms: StepWork = {
     const facts = await ctx.facts(machine)
     const missing = missingPrograms(ctx.cluster, pick(ctx.cluster.machines, machine), facts.files)
     if (missing.length > 0) return { state: 'todo', reason: `${missing.join(' and ')} not installed` }
+    if (facts.files[installingMark] !== undefined) return { state: 'todo', reason: 'an installation of Debian packages was interrupted' }
     if (isInstalled(ctx, machine, facts) || isEnough(ctx, machine, facts.files[uploadStamp])) return { state: 'done' }
     const [has, needs] = [facts.processor, ownProcessor()]
     if (has && has !== needs) return { state: 'blocked', problem: problem('processor-type-differs', { has, needs }, { machine }) }

@@ -6,12 +6,13 @@ import { drainedStamp } from './drain.js'
 import { recordPath } from './edits/last-written.js'
 import { etcdLog, memberStamp } from './etcd.js'
 import { formerFiles } from './former-files.js'
+import { agePath, entryPrograms, installingMark } from './packaged-programs.js'
 import { pendingPath } from './pending.js'
 import { uploadStamp } from './programs.js'
 import { pullFolders } from './pull-settings.js'
 import { adoptedStamp, stampPath } from './stamp.js'
 import { usersKeysPath } from './static-pods/encryption.js'
-import { agePath, entryConfigPaths, entryPrograms, managedUnits } from './units.js'
+import { entryConfigPaths, managedUnits } from './units.js'
 
 /** All facts that steps need from a machine, collected in one round trip. `files` are the paths that quorate manages there. */
 export const questionsAbout = (files: readonly string[]): MachineQuestions => ({
@@ -29,7 +30,7 @@ export const questionsAbout = (files: readonly string[]): MachineQuestions => ({
     pendingPath,
   ],
   folders: pullFolders,
-  exists: [registriesScriptPath, etcdLog, ...entryPrograms, agePath, ...formerFiles, ...installedPrograms()],
+  exists: [registriesScriptPath, etcdLog, ...entryPrograms, agePath, installingMark, ...formerFiles, ...installedPrograms()],
   written: entryConfigPaths,
   units: managedUnits,
 })

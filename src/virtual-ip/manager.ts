@@ -1,3 +1,6 @@
+import type { Traffic } from './connections.js'
+import type { Packages } from './packages.js'
+
 /**
  * What moves the virtual IP between the balancers, as data and pure functions. Other folders call `managerOf`, and never ask which manager
  * it returns.
@@ -11,4 +14,6 @@ export interface VirtualIpManager {
   units: readonly string[]
   /** How many of this number of balancers must work, so that one of them has the address. */
   needed: (balancerCount: number) => number
+  packages: Packages
+  traffic: Traffic
 }

@@ -9,10 +9,11 @@ import type { Tree } from '../../src/operate/change/engine.js'
 import { stateOf } from '../../src/operate/state/state.js'
 import { bootstrap } from '../../src/plan/phases.js'
 import { etcdLog, memberStamp } from '../../src/steps/etcd.js'
+import { entryPrograms } from '../../src/steps/packaged-programs.js'
 import { uploadStamp } from '../../src/steps/programs.js'
 import { stampPath } from '../../src/steps/stamp.js'
 import type { StepWork } from '../../src/steps/step.js'
-import { entryConfigPaths, entryPrograms } from '../../src/steps/units.js'
+import { entryConfigPaths } from '../../src/steps/units.js'
 import { type Keys, readKeys, writeKeys } from '../pki/ready.js'
 
 const words = (text: string): string[] => text.split(/\s+/).filter((word) => word.endsWith('.service') || word.endsWith('.socket'))

@@ -16,7 +16,7 @@ describe('packages on a host in use', () => {
   }
   const run = (): string[] => {
     writeFileSync(join(dir, 'log'), '')
-    const script = guestScript('install/packages.sh', { wanted }).replace('state=/var/lib/quorate', `state=${dir}`)
+    const script = guestScript('install/packages.sh', { wanted, archive: '' }).replace('state=/var/lib/quorate', `state=${dir}`)
     try {
       execFileSync('/bin/sh', [], { input: script, env: { PATH: `${dir}:${dir}/tools` }, stdio: ['pipe', 'pipe', 'pipe'] })
     } catch {
@@ -30,7 +30,7 @@ describe('packages on a host in use', () => {
     dir = mkdtempSync(join(tmpdir(), 'quorate-packages-'))
     execFileSync('sh', [
       '-c',
-      `mkdir ${dir}/tools ${dir}/before && for p in mkdir rm mv cat; do ln -s "$(command -v $p)" ${dir}/tools/; done`,
+      `mkdir ${dir}/tools ${dir}/before && for p in mkdir rm mv cat tr grep; do ln -s "$(command -v $p)" ${dir}/tools/; done`,
     ])
     for (const name of ['haproxy', 'nft']) program(name)
     program('dpkg')

@@ -8,9 +8,9 @@ import { guestScript } from '../../src/machine/guest-script.js'
 import { runProcess } from '../../src/machine/process.js'
 import type { Role } from '../../src/model/cluster.js'
 import type { StepContext } from '../../src/steps/context.js'
+import { entryPrograms } from '../../src/steps/packaged-programs.js'
 import { type BundlePart, bundleStamp, installPrograms, mixedStamp, uploadPrograms, uploadStamp } from '../../src/steps/programs.js'
 import { stampPath } from '../../src/steps/stamp.js'
-import { entryPrograms } from '../../src/steps/units.js'
 
 const old = { kubelet: 'v1.36.3', 'kube-apiserver': 'v1.36.3', containerd: 'v2.4.2', runc: 'v1.5.2', etcd: 'v3.6.16', coredns: 'v1.14.7' }
 const next = { ...old, kubelet: 'v1.37.3', 'kube-apiserver': 'v1.37.3' }

@@ -62,7 +62,7 @@ export const inspectHosts = async (
   const adopted =
     (await readTakeover(state))?.machines.filter((found) => cluster.machines.some((machine) => sameMachine(found, machine))) ?? []
   const known = new Set([...owned, ...adopted.map(({ name }) => name)])
-  const options = { programs: packagedPrograms(cluster), isNew: known.size === 0, signal }
+  const options = { isNew: known.size === 0, signal }
   const facts = new Map<string, HostFacts>()
   const unreachable = new Map<string, Problem>()
   await Promise.all(
@@ -70,7 +70,10 @@ export const inspectHosts = async (
       .filter(({ name }) => !known.has(name) && !skipped.includes(name))
       .map(async (spec) => {
         try {
-          facts.set(spec.name, await lookAtHost(cluster, spec, fleet.machine(spec.name), options))
+          facts.set(
+            spec.name,
+            await lookAtHost(cluster, spec, fleet.machine(spec.name), { ...options, programs: packagedPrograms(cluster, spec) }),
+          )
         } catch (error) {
           signal.throwIfAborted()
           unreachable.set(spec.name, problemOf(error, spec.name, spec.address))

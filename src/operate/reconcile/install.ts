@@ -1,12 +1,18 @@
+import { labPackages } from '../../bundle/lab-packages.js'
 import { installedPrograms } from '../../bundle/pins.js'
+import type { Fleet } from '../../machine/fleet.js'
 import { guestScript } from '../../machine/guest-script.js'
-import type { Cluster } from '../../model/cluster.js'
+import type { Machine } from '../../machine/machine.js'
+import type { Cluster, MachineSpec } from '../../model/cluster.js'
+import type { Emit } from '../../model/event.js'
+import { proxyIn } from '../../model/proxy.js'
+import { installingMark, managerOn } from '../../steps/packaged-programs.js'
 import { entryUnits } from '../../steps/units.js'
+import type { Packages } from '../../virtual-ip/packages.js'
 
 /** Debian packages of control planes, balancers and workers: a program, its service, and the packages. The names are the same on Ubuntu. */
 const packages: readonly string[] = [
   'haproxy haproxy.service haproxy',
-  'keepalived keepalived.service keepalived',
   'nft nftables.service nftables',
   'iptables - iptables',
   'conntrack - conntrack',
@@ -22,14 +28,19 @@ const packages: readonly string[] = [
 const agePackage = 'age - age'
 const nginxPackages = 'nginx nginx.service nginx-light libnginx-mod-stream'
 
-const packagesFor = (cluster: Cluster): string[] => [
-  ...packages,
-  ...(cluster.balancer === 'nginx-keepalived' ? [nginxPackages] : []),
-  ...(cluster.backup ? [agePackage] : []),
-]
+const packagesFor = (cluster: Cluster, machine: MachineSpec): string[] => {
+  const manager = managerOn(cluster, machine)
+  return [
+    ...packages,
+    ...(proxyIn(cluster) === 'nginx' ? [nginxPackages] : []),
+    ...(manager ? [[manager.packages.programs.join(','), manager.units.join(','), ...manager.packages.names].join(' ')] : []),
+    ...(cluster.backup ? [agePackage] : []),
+  ]
+}
 
-/** Programs whose packages are installed if they are missing. */
-export const packagedPrograms = (cluster: Cluster): string[] => packagesFor(cluster).map((line) => line.split(' ')[0] ?? line)
+/** Programs whose packages are installed on a machine if they are missing. */
+export const packagedPrograms = (cluster: Cluster, machine: MachineSpec): string[] =>
+  packagesFor(cluster, machine).flatMap((line) => line.slice(0, line.indexOf(' ')).split(','))
 
 /** Kernel settings that render/sysctl.ts and the kubelet can change. Larger tables are not listed, because they do no harm. */
 const settings = [
@@ -44,10 +55,35 @@ const settings = [
   'kernel.panic_on_oops',
 ]
 
+const labArchive = '/var/lib/quorate/install/packages.tar'
+
+/** Sends a repository to a lab machine that lacks these packages. Returns its path there, or nothing. */
+const sendPackages = async (machine: Machine, wanted: Packages, emit: Emit, signal?: AbortSignal): Promise<string> => {
+  const { stdout } = await machine.sh(
+    `{ [ ! -e ${installingMark} ] && ls ${wanted.programs.join(' ')} >&2; } || sed -n 's/^VERSION_CODENAME=//p' /etc/os-release`,
+  )
+  const suite = stdout.trim()
+  if (suite === '') return ''
+  await machine.upload(await labPackages(suite, wanted, { emit, signal }), labArchive)
+  return labArchive
+}
+
 /** Records the state of the host for `quorate leave`, then installs missing Debian packages, without changes to running services. */
-export const packageScript = (cluster: Cluster): string =>
-  guestScript('install/remember-host.sh', {
-    programs: installedPrograms().join(' '),
-    settings: settings.join(' '),
-    units: [...entryUnits, 'containerd.service'].join(' '),
-  }) + guestScript('install/packages.sh', { wanted: packagesFor(cluster).join('\n') })
+export const installPackages = async (
+  cluster: Cluster,
+  fleet: Fleet,
+  spec: MachineSpec,
+  emit: Emit,
+  signal?: AbortSignal,
+): Promise<void> => {
+  const machine = fleet.machine(spec.name)
+  const manager = managerOn(cluster, spec)
+  const archive = fleet.isLab && manager ? await sendPackages(machine, manager.packages, emit, signal) : ''
+  const script =
+    guestScript('install/remember-host.sh', {
+      programs: installedPrograms().join(' '),
+      settings: settings.join(' '),
+      units: [...entryUnits, 'containerd.service'].join(' '),
+    }) + guestScript('install/packages.sh', { wanted: packagesFor(cluster, spec).join('\n'), archive })
+  await machine.sh(script, { timeoutMs: 600_000 })
+}

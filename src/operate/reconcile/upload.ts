@@ -25,7 +25,7 @@ import {
 } from '../../steps/programs.js'
 import { adoptedStamp, stampPath } from '../../steps/stamp.js'
 import { evictionBytes } from './eviction.js'
-import { packageScript } from './install.js'
+import { installPackages } from './install.js'
 
 const imageDir = '/var/lib/quorate/install'
 const versionsPath = '/usr/local/share/quorate/versions'
@@ -104,7 +104,7 @@ const requireSpaceFor = async (
  * they are installed (steps/programs.ts). Existing parts are not sent again, so an interrupted upload can continue.
  */
 export const uploader =
-  (cluster: Cluster, fleet: Fleet, bundle: Bundle, emit: Emit) =>
+  (cluster: Cluster, fleet: Fleet, bundle: Bundle, emit: Emit, signal?: AbortSignal) =>
   async (name: string): Promise<void> => {
     const machine = fleet.machine(name)
     const spec = pick(cluster.machines, name)
@@ -115,7 +115,7 @@ export const uploader =
     const report = (note: string): void =>
       emit({ type: 'step.progress', step: `machines/upload/${name}`, machine: name, done: done++, total, unit: 'parts', note })
     report('Debian packages')
-    await machine.sh(packageScript(cluster), { timeoutMs: 600_000 })
+    await installPackages(cluster, fleet, spec, emit, signal)
     // Only a Debian package was missing, for example after a change from haproxy to nginx.
     const installedStamp = await machine.read(stampPath('bundle'))
     if (installedStamp === stamp) return

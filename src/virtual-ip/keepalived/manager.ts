@@ -1,4 +1,5 @@
 import type { VirtualIpManager } from '../manager.js'
+import { packages } from './packages.js'
 
 /** Each balancer takes the address if it hears no other that has it. So one suffices, and a partition leads to several holders. */
 export const keepalived: VirtualIpManager = {
@@ -6,4 +7,6 @@ export const keepalived: VirtualIpManager = {
   title: 'keepalived',
   units: ['keepalived.service'],
   needed: () => 1,
+  packages,
+  traffic: 'vrrp',
 }

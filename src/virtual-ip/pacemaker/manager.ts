@@ -1,5 +1,6 @@
 import { quorumOf } from '../../model/cluster.js'
 import type { VirtualIpManager } from '../manager.js'
+import { packages } from './packages.js'
 
 /** A majority of the balancers decides which one has the address. Without a majority, none has it. */
 export const pacemaker: VirtualIpManager = {
@@ -7,4 +8,6 @@ export const pacemaker: VirtualIpManager = {
   title: 'Pacemaker',
   units: ['corosync.service', 'pacemaker.service'],
   needed: quorumOf,
+  packages,
+  traffic: '5405/udp',
 }

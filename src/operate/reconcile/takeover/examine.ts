@@ -89,7 +89,7 @@ const unfitNodes = async ({
   const [running] = files
   const released = running ? releasedMachines(running, withoutMachines(cluster, absent)) : []
   const found = released.map(async (spec): Promise<Problem[]> => {
-    const look = { programs: packagedPrograms(cluster), isNew: false, signal: options.signal }
+    const look = { programs: packagedPrograms(cluster, spec), isNew: false, signal: options.signal }
     const facts = await lookAtHost(cluster, spec, fleet.machine(spec.name), look)
     const subject = { cluster, machine: pick(cluster.machines, spec.name), facts, processor: facts.processor, allowUntestedOs: true }
     return [cgroups, containerdFolders].flatMap((rule) => rule(subject))
