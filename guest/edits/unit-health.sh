@@ -23,7 +23,7 @@ is_healthy() {
   case $unit in
     # The kubelet checks some settings after it has opened this port. Its owner may have moved the port.
     kubelet.service) [ "$1" -ge 8 ] && { curl -sf --noproxy '*' -o /dev/null --max-time 1 http://127.0.0.1:10248/healthz || [ "$1" -ge 60 ]; } ;;
-    keepalived.service) [ "$1" -ge 4 ] ;;
+    keepalived.service | pacemaker.service) [ "$1" -ge 4 ] ;;
     haproxy.service | nginx.service) [ -z "$before" ] || has_new_worker ;;
     # The others tell systemd when they are ready.
     *) true ;;

@@ -1,9 +1,10 @@
 import { podCidrOf } from '../config/pod-cidr.js'
-import { type Cluster, controlPlanes, etcdMachines, hasEtcdPod, hasVirtualIp, type MachineSpec } from '../model/cluster.js'
-import { libexec, type ManagedFile } from '../model/managed-file.js'
+import { type Cluster, controlPlanes, etcdMachines, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
+import type { ManagedFile } from '../model/managed-file.js'
+import { proxyIn } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { guestFile } from '../package.js'
-import { keepalivedConfigPath, proxyHealthCheck, renderKeepalived } from '../virtual-ip/keepalived/config.js'
+import { managerOf } from '../virtual-ip/managers.js'
 import { apiGateFiles, needsApiGate } from './api-health-gate.js'
 import { apiSocketFiles } from './api-socket.js'
 import { backupFiles, backupTimer } from './backup.js'
@@ -34,14 +35,7 @@ import type { RenderOptions } from './options.js'
 import { optionalPatches } from './patches.js'
 import { networkFiles, networkUnit } from './routes.js'
 import { renderSysctl, sysctlPath } from './sysctl.js'
-import {
-  kubeletLinkScriptPath,
-  kubeletUnitPath,
-  renderKeepalivedDropIn,
-  renderKubeletDropIn,
-  renderKubeletUnit,
-  renderProxyDropIn,
-} from './systemd.js'
+import { kubeletLinkScriptPath, kubeletUnitPath, renderKubeletDropIn, renderKubeletUnit, renderProxyDropIn } from './systemd.js'
 import { kubeletConfigPath, kubeletFlagsPath, renderKubeletFlags, renderWorkerKubeletConfig } from './worker-kubelet.js'
 
 export type { ManagedFile } from '../model/managed-file.js'
@@ -62,7 +56,7 @@ const hostFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => [
 const balancerFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, options: MachineFilesOptions): ManagedFile[] => {
   const place = proxyPlace(cluster, machine)
   if (!place) return []
-  const proxy = cluster.balancer === 'nginx-keepalived' ? 'nginx' : 'haproxy'
+  const proxy = proxyIn(cluster)
   const reload = { unit: `${proxy}.service`, action: 'reload' as const }
   const config: ManagedFile =
     proxy === 'nginx'
@@ -77,20 +71,7 @@ const balancerFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, o
   const sessions: ManagedFile[] =
     proxy === 'haproxy' ? [{ path: haproxySessionsPath, content: guestFile('haproxy/shutdown-sessions.lua'), ...reload }] : []
   const proxyFiles = [...sessions, config, renderProxyDropIn(proxy, options), ...socket]
-  if (!hasVirtualIp(cluster)) return proxyFiles
-  const keepalived: ManagedFile = {
-    path: keepalivedConfigPath,
-    content: renderKeepalived(cluster, machine, timing, options.iface),
-    unit: 'keepalived.service',
-    action: 'reload',
-  }
-  return [
-    ...proxyFiles,
-    keepalived,
-    script(proxyHealthCheck, guestFile('services/proxy-health-check.sh')),
-    script(`${libexec}/vrrp-state`, guestFile('services/vrrp-state.sh')),
-    renderKeepalivedDropIn(proxy, timing, options),
-  ]
+  return [...proxyFiles, ...(managerOf(cluster)?.files.render(cluster, machine, timing, options) ?? [])]
 }
 
 const isControlPlane = ({ roles }: MachineSpec): boolean => roles.includes('control-plane')

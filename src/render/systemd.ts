@@ -1,7 +1,6 @@
 import { wholeSeconds } from '../base/duration.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import type { Timing } from '../model/timing.js'
-import { masterDownMs } from '../virtual-ip/keepalived/config.js'
 import { apiSocketUse } from './api-socket.js'
 import { environmentLines, goEnvironment } from './environment.js'
 import type { RenderOptions } from './options.js'
@@ -83,32 +82,4 @@ ExecStartPre=
 TimeoutStopSec=10
 `
 }${lab ? '' : 'OOMScoreAdjust=-900\n'}`,
-})
-
-/** Longer than any standby waits before it takes over. */
-const restartMs = (timing: Timing): number => Math.ceil((masterDownMs(timing, 1) + 250) / 50) * 50
-
-/**
- * A killed keepalived leaves the virtual IP on the machine, where it still works. If keepalived restarted at once, it would remove the
- * address before a standby takes over: measured with adverts every 0.1 s, the address was missing for 0.16 s, and for 0.3 s if keepalived
- * itself restarts its child process. If it restarts after the takeover, there is no outage. So the restart is delayed, and a killed child
- * process ends keepalived.
- */
-export const renderKeepalivedDropIn = (proxy: 'haproxy' | 'nginx', timing: Timing, { lab }: RenderOptions): ManagedFile => ({
-  path: `${units}/keepalived.service.d/quorate.conf`,
-  unit: 'keepalived.service',
-  content: `[Unit]
-Wants=quorate-network.service
-# The proxy must listen before the first check; otherwise keepalived starts in the state FAULT.
-After=quorate-network.service ${proxy}.service
-StartLimitIntervalSec=0
-
-[Service]
-ExecStart=
-ExecStart=/usr/sbin/keepalived --dont-fork --dont-respawn $DAEMON_ARGS
-Restart=always
-# Restart only after a standby has taken over, because keepalived removes the address when it starts.
-RestartSec=${restartMs(timing)}ms
-ExecStopPost=-${libexec}/vrrp-state INSTANCE api ENDED
-${lab ? '' : 'OOMScoreAdjust=-900\n'}`,
 })

@@ -5,6 +5,7 @@ import { hasVirtualIp } from '../model/cluster.js'
 import type { FileSpec } from '../model/managed-file.js'
 import type { MachineFacts } from '../model/observed.js'
 import { kubeletServerUrl, proxyPlace } from '../render/endpoint.js'
+import { managers } from '../virtual-ip/managers.js'
 import type { StepContext } from './context.js'
 import { previousPath } from './edits/previous-files.js'
 import { stampPath } from './stamp.js'
@@ -44,7 +45,7 @@ export const readPending = async (target: Machine, { files, units }: MachineFact
 
 /** Whether this machine serves a virtual IP that its cluster will no longer use. Its proxy is changed only after the clients have moved. */
 export const leavesVirtualIp = ({ cluster }: StepContext, facts: MachineFacts): boolean =>
-  !hasVirtualIp(cluster) && runsForCluster('keepalived.service', facts)
+  !hasVirtualIp(cluster) && managers.some(({ units }) => units.some((unit) => runsForCluster(unit, facts)))
 
 /** Address of the API for the kubelet of a worker without its own load balancer. Undefined on other machines. */
 const apiOfWorker = ({ cluster }: StepContext, machine: string): string | undefined => {

@@ -1,20 +1,21 @@
-import { type Cluster, hasVirtualIp, type MachineSpec } from '../model/cluster.js'
+import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import type { MachineFacts } from '../model/observed.js'
 import type { Interrupted } from '../model/plan.js'
+import { proxyIn } from '../model/proxy.js'
 import { apiGateUnit } from '../render/api-health-gate.js'
 import { apiSocket } from '../render/api-socket.js'
 import { proxyPlace } from '../render/endpoint.js'
 import { haproxyConfigPath } from '../render/haproxy.js'
 import { nginxConfigPath } from '../render/nginx.js'
 import { networkUnit, watchUnit } from '../render/routes.js'
-import { keepalivedConfigPath } from '../virtual-ip/keepalived/config.js'
+import { managerOf, managers } from '../virtual-ip/managers.js'
 
 /** Load balancer units with their configuration files. */
 export const entryConfigs: Readonly<Record<string, string>> = {
   'haproxy.service': haproxyConfigPath,
   'nginx.service': nginxConfigPath,
-  'keepalived.service': keepalivedConfigPath,
+  ...Object.fromEntries(managers.flatMap(({ files }) => Object.entries(files.configs))),
 }
 export const entryUnits = Object.keys(entryConfigs)
 export const entryConfigPaths = Object.values(entryConfigs)
@@ -26,6 +27,7 @@ export const runsForCluster = (unit: string, { units, written }: Pick<MachineFac
 /** Units whose state determines whether a step is done. */
 export const managedUnits = [
   ...entryUnits,
+  ...managers.flatMap(({ files }) => files.helpers),
   'etcd.service',
   'containerd.service',
   'kubelet.service',
@@ -35,15 +37,15 @@ export const managedUnits = [
   apiGateUnit,
 ]
 
-/** Load balancer units of one machine, in the order of their start: the proxy must listen before keepalived's first check. */
+/** Load balancer units of one machine, in the order of their start: the proxy must listen before its first check. */
 export const entryUnitsOf = (cluster: Cluster, machine: MachineSpec): string[] => {
   if (!proxyPlace(cluster, machine)) return []
-  const proxy = cluster.balancer === 'nginx-keepalived' ? 'nginx.service' : 'haproxy.service'
-  return hasVirtualIp(cluster) ? [proxy, 'keepalived.service'] : [proxy]
+  return [`${proxyIn(cluster)}.service`, ...(managerOf(cluster)?.units ?? [])]
 }
 
 /** Debian's path of the program of a load balancer unit. */
-const programOf = (unit: string): string => `/usr/sbin/${unit.replace('.service', '')}`
+const programOf = (unit: string): string =>
+  managers.map(({ files }) => files.programs[unit]).find(Boolean) ?? `/usr/sbin/${unit.replace('.service', '')}`
 
 export const entryPrograms = entryUnits.map(programOf)
 

@@ -1,4 +1,5 @@
 import type { Traffic } from './connections.js'
+import type { ManagerFiles } from './files.js'
 import type { Packages } from './packages.js'
 
 /**
@@ -16,4 +17,5 @@ export interface VirtualIpManager {
   needed: (balancerCount: number) => number
   packages: Packages
   traffic: Traffic
+  files: ManagerFiles
 }

@@ -100,7 +100,7 @@ describe('keepalived', () => {
       {
         [keepalivedConfigPath]: config,
         '/usr/local/libexec/quorate/proxy-health-check': guestFile('services/proxy-health-check.sh'),
-        '/usr/local/libexec/quorate/vrrp-state': guestFile('services/vrrp-state.sh'),
+        '/usr/local/libexec/quorate/vrrp-state': guestFile('virtual-ip/keepalived/vrrp-state.sh'),
       },
       ['/usr/sbin/keepalived', '-t', '-f', keepalivedConfigPath],
       { address },

@@ -4,7 +4,8 @@ import { guestScript } from '../../src/machine/guest-script.js'
 import { libexec } from '../../src/model/managed-file.js'
 import { parseBalancer } from '../../src/observe/balancer-facts.js'
 import { guestFile } from '../../src/package.js'
-import { keepalivedConfigPath, proxyHealthCheck, renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
+import { keepalivedConfigPath, renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
+import { proxyHealthCheck } from '../../src/virtual-ip/proxy-check.js'
 import { named, stacked } from '../render/clusters.js'
 import { hasProgram, mayUnshare, runInside } from './inside.js'
 import { findPrograms } from './programs.js'
@@ -42,7 +43,7 @@ it.skipIf(!isPossible)(
       '/etc/haproxy/haproxy.cfg': 'defaults\n mode http\n timeout client 5s\nfrontend alive\n bind 127.0.0.1:8404\n monitor-uri /ready\n',
       [keepalivedConfigPath]: config,
       [proxyHealthCheck]: guestFile('services/proxy-health-check.sh'),
-      [`${libexec}/vrrp-state`]: guestFile('services/vrrp-state.sh'),
+      [`${libexec}/vrrp-state`]: guestFile('virtual-ip/keepalived/vrrp-state.sh'),
     }
     const { output } = await runInside(root, files, ['sh', '-c', life], { address: '10.99.0.12', timeoutMs: 55_000 })
     const seen = output.split(/^(?=unit )/m).map((text) => parseBalancer('lb-2', text, []).facts)

@@ -15,9 +15,10 @@ import { renderNginx } from '../../src/render/nginx.js'
 import { renderNodeLocal } from '../../src/render/node-local.js'
 import { networkFiles, networkUnit } from '../../src/render/routes.js'
 import { renderSysctl } from '../../src/render/sysctl.js'
-import { renderKeepalivedDropIn, renderKubeletUnit, renderProxyDropIn } from '../../src/render/systemd.js'
+import { renderKubeletUnit, renderProxyDropIn } from '../../src/render/systemd.js'
 import { renderKubeletFlags, renderWorkerKubeletConfig } from '../../src/render/worker-kubelet.js'
 import { renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
+import { renderKeepalivedDropIn } from '../../src/virtual-ip/keepalived/files.js'
 import { colocated, externalEtcd, fast, named, podCidrOf, stacked } from './clusters.js'
 
 const lab = { lab: true }

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { packageFile } from '../../src/package.js'
-import { proxyHealthParameters } from '../../src/virtual-ip/keepalived/config.js'
+import { proxyHealthParameters } from '../../src/virtual-ip/proxy-check.js'
 import { neverMs } from '../never.js'
 import { fast, stacked } from './clusters.js'
 

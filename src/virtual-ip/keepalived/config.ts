@@ -1,12 +1,11 @@
 import { wholeSeconds } from '../../base/duration.js'
 import { balancers, type Cluster, entriesOf, type MachineSpec, type RoutedEntry } from '../../model/cluster.js'
 import { libexec } from '../../model/managed-file.js'
-import { proxyAlivePath, proxyAlivePort } from '../../model/proxy.js'
 import type { Timing } from '../../model/timing.js'
+import { proxyHealthCheck, proxyHealthParameters } from '../proxy-check.js'
 import { announceAgainMs } from './outages.js'
 
 export const keepalivedConfigPath = '/etc/keepalived/keepalived.conf'
-export const proxyHealthCheck = `${libexec}/proxy-health-check`
 export const vrrpStateScript = `${libexec}/vrrp-state`
 
 /**
@@ -50,18 +49,6 @@ export const withPeers = (config: string, cluster: Cluster, machine: MachineSpec
  * source, and the connection would break when the address moves.
  */
 const virtualAddress = ({ address }: RoutedEntry): string => `${address}/32`
-
-/** Arguments of guest/services/proxy-health-check.sh. */
-export const proxyHealthParameters = (cluster: Cluster, { vrrpCheck: check }: Timing): string[] => [
-  `unit=${cluster.balancer === 'nginx-keepalived' ? 'nginx' : 'haproxy'}`,
-  `port=${proxyAlivePort}`,
-  `path=${proxyAlivePath}`,
-  `probes=${Math.max(1, Math.floor(1000 / check.intervalMs))}`,
-  `interval_ms=${check.intervalMs}`,
-  `timeout_ms=${check.timeoutMs}`,
-  `fall=${check.intervalMs < 1000 ? check.fall : 1}`,
-  `restart_ms=${check.restartMs}`,
-]
 
 /**
  * keepalived runs a check at most once a second. For shorter intervals, the check makes several attempts in each run and counts the

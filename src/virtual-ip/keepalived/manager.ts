@@ -1,4 +1,5 @@
 import type { VirtualIpManager } from '../manager.js'
+import { files } from './files.js'
 import { packages } from './packages.js'
 
 /** Each balancer takes the address if it hears no other that has it. So one suffices, and a partition leads to several holders. */
@@ -9,4 +10,5 @@ export const keepalived: VirtualIpManager = {
   needed: () => 1,
   packages,
   traffic: 'vrrp',
+  files,
 }

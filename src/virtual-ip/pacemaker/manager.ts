@@ -1,5 +1,6 @@
 import { quorumOf } from '../../model/cluster.js'
 import type { VirtualIpManager } from '../manager.js'
+import { files } from './files.js'
 import { packages } from './packages.js'
 
 /** A majority of the balancers decides which one has the address. Without a majority, none has it. */
@@ -10,4 +11,5 @@ export const pacemaker: VirtualIpManager = {
   needed: quorumOf,
   packages,
   traffic: '5405/udp',
+  files,
 }

@@ -1,0 +1,68 @@
+#!/bin/bash
+# Written by quorate. Removes the virtual IP from its holder before the other balancers can start it. Pacemaker alone would be too late: a
+# minority first elects a coordinator, and a Corosync that hangs or finds no stable membership reports nothing.
+# Started by systemd (quorate-quorum-watch.service). /etc/quorate/virtual-ip sets
+#   look_ms   how often the holder tests whether Corosync's token arrives
+#   lease_ms  how long it keeps the address without a token
+# shellcheck source=/dev/null
+. /etc/quorate/virtual-ip
+: "${look_ms:?}" "${lease_ms:?}"
+turn=/run/quorate-turn over=/run/quorate-turn-over # See the agent.
+agent=/usr/lib/ocf/resource.d/quorate/turn
+printf -v look '%d.%03d' $((look_ms / 1000)) $((look_ms % 1000))
+
+# Unlike the time of day, the uptime never jumps.
+now() {
+  read -r ms _ < /proc/uptime
+  ms=$((10#${ms/./} * 10))
+}
+
+quorum() {
+  stdbuf -oL corosync-quorumtool -m -i 2>&1 | grep --line-buffered '^Quorate:'
+  echo Ended:
+}
+
+tokens() {
+  exec 4<> <(:) # Never readable: reading from it with a timeout waits without starting a program.
+  while :; do
+    [ ! -e $turn ] || corosync-cmapctl -m stats -g stats.srp.orf_token_rx 2> /dev/null
+    read -r -t "$look" -u 4
+  done
+}
+
+let_go() {
+  [ -e $over ] || echo "Removing the virtual IP: $1."
+  $agent let-go
+}
+
+# Both can hang, so they run beside the loop that keeps the time.
+exec 3< <(quorum & tokens)
+quorate='' count='' seen='' pause=0.25
+while :; do
+  kind='' value=''
+  read -r -t $pause -u 3 kind value
+  now
+  case $kind in
+    Quorate:) quorate=$value ;;
+    Ended:) [ ! -e $turn ] || let_go 'Corosync does not answer'; exit 1 ;;
+  esac
+  if ! read -r controller 2> /dev/null < $turn; then
+    seen='' pause=0.25
+    continue
+  fi
+  : "${seen:=$ms}"
+  pause=0.1
+  # The lease is tested before it is renewed: a machine that was frozen finds old tokens in its queue.
+  if [ -e $over ]; then
+    let_go # A start that was under way may have added the address again.
+    seen=$ms pause=0.25
+  elif [ "$quorate" = No ]; then
+    let_go 'this balancer is not in a majority'
+  elif ((ms - seen > lease_ms)); then
+    let_go "no token of Corosync for $((ms - seen)) ms"
+  elif [ ! -d "/proc/$controller" ]; then
+    let_go 'the controller of Pacemaker has ended'
+  elif [[ $kind == stats.* && $value != "$count" ]]; then
+    count=$value seen=$ms
+  fi
+done

@@ -1,0 +1,22 @@
+import type { Cluster, MachineSpec } from '../model/cluster.js'
+import type { ManagedFile } from '../model/managed-file.js'
+import type { Timing } from '../model/timing.js'
+
+export interface BalancerOptions {
+  /** A container, with few privileges. */
+  lab: boolean
+  /** Interface of this machine whose subnet contains the virtual IP. */
+  iface: string
+}
+
+/** What a manager has on each balancer. */
+export interface ManagerFiles {
+  /** All its files without secrets. */
+  render: (cluster: Cluster, machine: MachineSpec, timing: Timing, options: BalancerOptions) => ManagedFile[]
+  /** For each of its `units`, the file that shows whose it is: the unit belongs to the cluster if quorate has written that file. */
+  configs: Readonly<Record<string, string>>
+  /** For each of its `units`, the path of its program in Debian. */
+  programs: Readonly<Record<string, string>>
+  /** Further services, which start and stop with its `units`. Their restart interrupts nothing. */
+  helpers: readonly string[]
+}

@@ -1,0 +1,52 @@
+import type { ManagedFile } from '../../model/managed-file.js'
+import { proxyIn } from '../../model/proxy.js'
+import type { Timing } from '../../model/timing.js'
+import { guestFile } from '../../package.js'
+import type { BalancerOptions, ManagerFiles } from '../files.js'
+import { proxyHealthCheckFile } from '../proxy-check.js'
+import { keepalivedConfigPath, masterDownMs, renderKeepalived, vrrpStateScript } from './config.js'
+
+/** Longer than any standby waits before it takes over. */
+const restartMs = (timing: Timing): number => Math.ceil((masterDownMs(timing, 1) + 250) / 50) * 50
+
+/**
+ * A killed keepalived leaves the virtual IP on the machine, where it still works. If keepalived restarted at once, it would remove the
+ * address before a standby takes over: measured with adverts every 0.1 s, the address was missing for 0.16 s, and for 0.3 s if keepalived
+ * itself restarts its child process. If it restarts after the takeover, there is no outage. So the restart is delayed, and a killed child
+ * process ends keepalived.
+ */
+export const renderKeepalivedDropIn = (proxy: string, timing: Timing, { lab }: Pick<BalancerOptions, 'lab'>): ManagedFile => ({
+  path: '/etc/systemd/system/keepalived.service.d/quorate.conf',
+  unit: 'keepalived.service',
+  content: `[Unit]
+Wants=quorate-network.service
+# The proxy must listen before the first check; otherwise keepalived starts in the state FAULT.
+After=quorate-network.service ${proxy}.service
+StartLimitIntervalSec=0
+
+[Service]
+ExecStart=
+ExecStart=/usr/sbin/keepalived --dont-fork --dont-respawn $DAEMON_ARGS
+Restart=always
+# Restart only after a standby has taken over, because keepalived removes the address when it starts.
+RestartSec=${restartMs(timing)}ms
+ExecStopPost=-${vrrpStateScript} INSTANCE api ENDED
+${lab ? '' : 'OOMScoreAdjust=-900\n'}`,
+})
+
+export const files: ManagerFiles = {
+  render: (cluster, machine, timing, options) => [
+    {
+      path: keepalivedConfigPath,
+      content: renderKeepalived(cluster, machine, timing, options.iface),
+      unit: 'keepalived.service',
+      action: 'reload',
+    },
+    proxyHealthCheckFile(),
+    { path: vrrpStateScript, content: guestFile('virtual-ip/keepalived/vrrp-state.sh'), mode: 0o755 },
+    renderKeepalivedDropIn(proxyIn(cluster), timing, options),
+  ],
+  configs: { 'keepalived.service': keepalivedConfigPath },
+  programs: { 'keepalived.service': '/usr/sbin/keepalived' },
+  helpers: [],
+}

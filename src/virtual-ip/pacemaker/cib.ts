@@ -1,0 +1,111 @@
+import { wholeSeconds } from '../../base/duration.js'
+import { type Cluster, entryAddresses } from '../../model/cluster.js'
+import type { Timing } from '../../model/timing.js'
+import { addressId, idPrefix, proxyAttribute, turnId } from './names.js'
+import { type PacemakerTimes, pacemakerTimes } from './times.js'
+
+/** A child of a section of Pacemaker's configuration, the CIB. */
+export interface CibObject {
+  section: 'crm_config' | 'resources' | 'constraints'
+  id: string
+  xml: string
+}
+
+type Values = Readonly<Record<string, string | number>>
+
+const duration = (ms: number): string => `${wholeSeconds(ms)}s`
+
+/** The values are addresses, numbers and fixed words, so none needs escaping. */
+const element = (tag: string, attributes: Values, children: readonly string[] = []): string => {
+  const start = [tag, ...Object.entries(attributes).map(([name, value]) => `${name}="${value}"`)].join(' ')
+  return children.length === 0 ? `<${start}/>` : `<${start}>\n${children.join('\n').replace(/^/gm, '  ')}\n</${tag}>`
+}
+
+const pairs = (id: string, values: Values): string[] =>
+  Object.entries(values).map(([name, value]) => element('nvpair', { id: `${id}-${name}`, name, value }))
+
+const object = (section: CibObject['section'], tag: string, id: string, attributes: Values, children?: string[]): CibObject => ({
+  section,
+  id,
+  xml: element(tag, { id, ...attributes }, children),
+})
+
+const options = (times: PacemakerTimes, id = `${idPrefix}options`): CibObject =>
+  object(
+    'crm_config',
+    'cluster_property_set',
+    id,
+    {},
+    pairs(id, {
+      'stonith-enabled': 'false',
+      'no-quorum-policy': 'stop',
+      'dc-deadtime': duration(times.deadtimeMs),
+      // Pacemaker would delay actions on a busy machine.
+      'load-threshold': '1000%',
+      'pe-input-series-max': 100,
+      'pe-warn-series-max': 100,
+      'pe-error-series-max': 100,
+    }),
+  )
+
+const primitive = (id: string, agent: Values, monitorMs: number, times: PacemakerTimes, parameters?: Values): CibObject => {
+  const timeout = duration(20_000 + times.marginMs)
+  const operation = (name: string, intervalMs = 0): string =>
+    element('op', { id: `${id}-${name}`, name, interval: intervalMs ? duration(intervalMs) : '0s', timeout })
+  const meta = {
+    // Finite, so that a ban still moves the address.
+    'resource-stickiness': 1000,
+    'failure-timeout': duration(times.failureTimeoutMs),
+    // A former holder that returns must not interrupt the present one.
+    'multiple-active': 'stop_unexpected',
+  }
+  return object('resources', 'primitive', id, { class: 'ocf', ...agent }, [
+    ...(parameters ? [element('instance_attributes', { id: `${id}-parameters` }, pairs(id, parameters))] : []),
+    element('meta_attributes', { id: `${id}-meta` }, pairs(id, meta)),
+    element('operations', {}, [operation('start'), operation('stop'), operation('monitor', monitorMs)]),
+  ])
+}
+
+const needsProxy = (id = `${turnId}-needs-proxy`): CibObject =>
+  object('constraints', 'rsc_location', id, { rsc: turnId }, [
+    element('rule', { id: `${id}-rule`, score: '-INFINITY', 'boolean-op': 'or' }, [
+      element('expression', { id: `${id}-unknown`, attribute: proxyAttribute, operation: 'not_defined' }),
+      element('expression', { id: `${id}-silent`, attribute: proxyAttribute, operation: 'ne', value: 1 }),
+    ]),
+  ])
+
+/** A /32 is never the source of a new connection. IPaddr2 finds the interface by the subnet, so its name may differ between balancers. */
+const addressObjects = (address: string, times: PacemakerTimes): CibObject[] => {
+  const id = addressId(address)
+  const parameters = { ip: address, cidr_netmask: 32, arp_count_refresh: 1 }
+  return [
+    primitive(id, { provider: 'heartbeat', type: 'IPaddr2' }, times.monitorMs, times, parameters),
+    object('constraints', 'rsc_colocation', `${id}-with-turn`, { rsc: id, 'with-rsc': turnId, score: 'INFINITY' }),
+    // biome-ignore lint/suspicious/noThenProperty: an attribute of Pacemaker
+    object('constraints', 'rsc_order', `${id}-after-turn`, { first: turnId, then: id, kind: 'Mandatory' }),
+  ]
+}
+
+/** All that quorate has in the CIB. Apply it in one update: an address without its constraints would start anywhere. */
+export const cibObjects = (cluster: Cluster, timing: Timing): CibObject[] => {
+  const times = pacemakerTimes(timing)
+  return [
+    options(times),
+    primitive(turnId, { provider: 'quorate', type: 'turn' }, times.turnMonitorMs, times),
+    needsProxy(),
+    ...entryAddresses(cluster).flatMap((address) => addressObjects(address, times)),
+  ]
+}
+
+/** The same as input for `cibadmin --modify --scope configuration`, which adds and changes objects and removes none. */
+export const renderCib = (cluster: Cluster, timing: Timing): string => {
+  const objects = cibObjects(cluster, timing)
+  const sections = [...new Set(objects.map(({ section }) => section))].map((name) =>
+    element(
+      name,
+      {},
+      objects.filter(({ section }) => section === name).map(({ xml }) => xml),
+    ),
+  )
+  return `${element('configuration', {}, sections)}\n`
+}

@@ -1,0 +1,48 @@
+import type { Timing } from '../../model/timing.js'
+
+export interface PacemakerTimes {
+  /** Corosync looks for a new membership if its token has not arrived for this time. */
+  tokenMs: number
+  /** Then it waits this long for the missing members. corosync.conf(5) requires 1.2 times the token. */
+  consensusMs: number
+  /** How often the holder tests whether the token still arrives. */
+  lookMs: number
+  /** The holder removes the address if it has seen no token for this time. Longer than the pause that the loss of a standby causes. */
+  leaseMs: number
+  /** While a member is missing, the next holder waits this long, so that the lease of the previous one has ended. */
+  marginMs: number
+  /** How often Pacemaker asks whether the holder has removed the address by itself. */
+  turnMonitorMs: number
+  /** How often Pacemaker tests the address and announces it again. */
+  monitorMs: number
+  /** A failure of a resource is forgotten after this time. */
+  failureTimeoutMs: number
+  /** Pacemaker waits this long for a coordinator (DC) after its start, before it calls an election. */
+  deadtimeMs: number
+}
+
+const tokens: Readonly<Record<Timing['name'], number>> = { fast: 1000, standard: 3000, 'wide-area': 6000 }
+const lookMs = 500
+/** For the messages that install a new membership. */
+const installMs = 300
+
+/**
+ * Counted from the last token that the holder has received, it removes the address after `lookMs + leaseMs` at the latest. The others cannot
+ * exclude it before `consensusMs`, and then wait for `marginMs`. Both sums are equal, so there are never two holders.
+ */
+export const pacemakerTimes = ({ name }: Pick<Timing, 'name'>): PacemakerTimes => {
+  const tokenMs = tokens[name]
+  const consensusMs = (tokenMs * 6) / 5
+  const leaseMs = tokenMs + consensusMs + installMs + lookMs
+  return {
+    tokenMs,
+    consensusMs,
+    lookMs,
+    leaseMs,
+    marginMs: lookMs + leaseMs - consensusMs,
+    turnMonitorMs: 1000,
+    monitorMs: 5000,
+    failureTimeoutMs: 30_000,
+    deadtimeMs: 2 * tokenMs,
+  }
+}

@@ -1,0 +1,26 @@
+import type { Cluster } from '../model/cluster.js'
+import { libexec, type ManagedFile } from '../model/managed-file.js'
+import { proxyAlivePath, proxyAlivePort, proxyIn } from '../model/proxy.js'
+import type { Timing } from '../model/timing.js'
+import { guestFile } from '../package.js'
+
+/** Tests whether the proxy of a balancer answers. Every manager lets the address follow it. */
+export const proxyHealthCheck = `${libexec}/proxy-health-check`
+
+export const proxyHealthCheckFile = (): ManagedFile => ({
+  path: proxyHealthCheck,
+  content: guestFile('services/proxy-health-check.sh'),
+  mode: 0o755,
+})
+
+/** Arguments of guest/services/proxy-health-check.sh. */
+export const proxyHealthParameters = (cluster: Cluster, { vrrpCheck: check }: Timing): string[] => [
+  `unit=${proxyIn(cluster)}`,
+  `port=${proxyAlivePort}`,
+  `path=${proxyAlivePath}`,
+  `probes=${Math.max(1, Math.floor(1000 / check.intervalMs))}`,
+  `interval_ms=${check.intervalMs}`,
+  `timeout_ms=${check.timeoutMs}`,
+  `fall=${check.intervalMs < 1000 ? check.fall : 1}`,
+  `restart_ms=${check.restartMs}`,
+]
