@@ -32,7 +32,7 @@ const extraNamesOf = (draft: Draft, { serviceSubnet, dnsDomain }: Network): stri
 
 const keep = 'or leave the load balancers as they are: --keep-balancers'
 
-/** The kind of the load balancers if quorate can take their place. Undefined for others, such as static pods, kube-vip and appliances. */
+/** The kind of the load balancers if quorate can take their place. Undefined for others, such as static pods, Pacemaker and appliances. */
 const ownBalancers = (draft: Draft, balancers: readonly Host[]): Omit<Entry, 'endpoint'> | undefined => {
   const { survey, obstacles } = draft
   const found = balancers.map((host) => ({ host, instance: instanceOn(survey, host), proxy: proxyOn(survey, host) }))
@@ -40,7 +40,7 @@ const ownBalancers = (draft: Draft, balancers: readonly Host[]): Omit<Entry, 'en
   const areServices = found.every(
     ({ host, proxy }) => proxy && [proxy.program, 'keepalived' as const].every((one) => programOf(host, one)?.unit),
   )
-  if (!first?.proxy || !areServices) return undefined
+  if (!first?.proxy || !areServices || balancers.some((host) => programOf(host, 'pacemaker'))) return undefined
   for (const { name, address, reason } of survey.unreached?.filter(({ roles }) => roles.includes('balancer')) ?? [])
     obstacles.push({ machine: name, what: `quorate cannot log in at ${address}: ${reason}`, next: `allow the same login there, ${keep}` })
   // A load balancer that quorate does not know would take the virtual IP too.

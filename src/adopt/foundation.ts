@@ -1,5 +1,6 @@
 import { ownProcessor } from '../base/processor.js'
 import { isSupported, supportedVersions } from '../config/versions.js'
+import { pacemakerRuns } from '../doctor/pacemaker/hosts.js'
 import { pkiDir } from '../model/managed-file.js'
 import { processOf, programOf, type Survey, type SurveyedHost } from '../model/survey.js'
 import { supportedSystems } from '../preflight/rules/system.js'
@@ -99,6 +100,13 @@ export const checkFoundation = (draft: Draft): string => {
     if (kubeletVersion !== version)
       refuse(`its kubelet has ${kubeletVersion}, and the API server ${version}`, 'complete the upgrade with kubeadm')
     if (!node) continue
+    for (const program of ['kubelet', 'containerd', 'etcd'].filter((one) => pacemakerRuns(host, one)))
+      refuse(
+        `Pacemaker starts and stops its ${program}, which quorate has to restart`,
+        'remove that resource from Pacemaker, and enable the service',
+      )
+    if (programOf(host, 'pacemaker'))
+      draft.notes.push('Pacemaker stays yours. quorate does not know its majority or its fencing when it reboots or removes a machine.')
     const config = kubeletConfigOf(host)
     const socket = processOf(host, 'kubelet')?.flags['container-runtime-endpoint'] ?? config?.containerRuntimeEndpoint
     if (!config) refuse('its kubelet does not run, or has no configuration file', 'start the kubelet, or delete the node')

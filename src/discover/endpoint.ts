@@ -1,6 +1,7 @@
 import { hostAndPort, serverIn } from '../client/kubeconfig.js'
 import { vrrpInstancesOf } from '../doctor/keepalived/instances.js'
 import { addressesOf, apiServersOf, isLoopback, type Known, onlyServerAt, yamlIn } from '../doctor/live/topology.js'
+import { pacemakerAddressesOn } from '../doctor/pacemaker/hosts.js'
 import { apiProxiesOf } from '../doctor/proxy/api-proxies.js'
 import type { Survey } from '../model/survey.js'
 
@@ -12,8 +13,9 @@ export const kubeadmConfigOf = ({ api }: Known): ReturnType<typeof yamlIn> =>
 
 /** A virtual IP on a host whose proxy leads to API servers. */
 const balanced = ({ hosts }: Known): Entry[] =>
-  hosts.flatMap(({ files }) => {
-    const addresses = vrrpInstancesOf(files).flatMap((one) => one.addresses)
+  hosts.flatMap((balancer) => {
+    const { files } = balancer
+    const addresses = [...vrrpInstancesOf(files).flatMap((one) => one.addresses), ...pacemakerAddressesOn(balancer)]
     const listeners = apiProxiesOf(files).flatMap((one) => one.listeners)
     return listeners.flatMap(({ address, port }) =>
       addresses.flatMap((host) => (port && ['*', host].includes(address ?? '') ? [{ host, port }] : [])),

@@ -32,6 +32,8 @@ const withoutFields = (text: string, fields: RegExp, replace: (value: string) =>
  */
 export const hideSecrets = (given: string): string | undefined => {
   const text = given.replace(/-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(-----END [A-Z ]*-----|$)/g, (key) => hiddenValue + lineEnds(key))
+  // corosync.conf can have its key as a value.
+  if (/^[ \t]*totem[ \t]*\{/m.test(text)) return text.replace(/^([ \t]*key[ \t]*:).*/gm, `$1 ${hiddenValue}`)
   if (/kind"?: *["']?EncryptionConfig/.test(text))
     return withoutFields(text, /^secret$/, (key) => `${hiddenValue}${sha256(key).slice(0, 16)}`)
   return /^(\s*"|\{.*")?users"?:/m.test(text) ? withoutFields(text, loginFields, () => hiddenValue) : text

@@ -33,7 +33,7 @@ export interface HostFacts extends Pick<LiveHost, Plain> {
 }
 
 /** The kernel keeps 15 characters of the name of a process. k3s renames its process. */
-const processName = (program: string): string => (program === 'k3s' ? 'k3s(-server|-agent)?' : program.slice(0, 15))
+const processName = (program: string): string => ({ k3s: 'k3s(-server|-agent)?', pacemaker: 'pacemakerd' })[program] ?? program.slice(0, 15)
 
 /** Parameters of guest/discover/facts.sh. */
 export const factsParameters = {

@@ -1,12 +1,14 @@
 import { hostAndPort } from '../client/kubeconfig.js'
 import { vrrpInstancesOf } from '../doctor/keepalived/instances.js'
 import { type Known, nodeAddressOf } from '../doctor/live/topology.js'
+import { pacemakerAddressesOn } from '../doctor/pacemaker/hosts.js'
 import { hasAddress, programOf } from '../model/survey.js'
 import type { Live } from './survey-host.js'
 
 /** The addresses that move between hosts. */
 export const virtualIpsIn = ({ hosts, endpoint }: Known): string[] => [
   ...hosts.flatMap(({ files }) => vrrpInstancesOf(files).flatMap(({ addresses }) => addresses)),
+  ...hosts.flatMap(pacemakerAddressesOn),
   ...(endpoint?.address && hosts.some((host) => programOf(host, 'kube-vip')) ? [endpoint.address] : []),
 ]
 

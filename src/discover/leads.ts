@@ -15,6 +15,7 @@ import {
   onlyServerAt,
   staticPodsOf,
 } from '../doctor/live/topology.js'
+import { pacemakerPeersOf } from '../doctor/pacemaker/hosts.js'
 import { nodeLocalAddress, type Role, roles } from '../model/cluster.js'
 import { hasAddress, programOf, type SurveyedObject } from '../model/survey.js'
 
@@ -60,7 +61,10 @@ const ofBalancers = (survey: Known): Lead[] => {
   return survey.hosts.flatMap((host) => {
     const servers = (proxyOn(survey, host)?.servers ?? []).flatMap(({ address }) => at(survey, address))
     const isOurs = known.length === 0 || servers.some(({ address }) => known.includes(address))
-    return [...(isOurs ? servers : []), ...(instanceOn(survey, host)?.peers ?? []).flatMap((peer) => at(survey, peer, ['balancer']))]
+    // Corosync can have a network of its own, so a node that was read under its name is not looked for there.
+    const members = pacemakerPeersOf(survey, host).filter(({ name }) => !survey.hosts.some(({ live }) => live?.hostname === name))
+    const peers = [...(instanceOn(survey, host)?.peers ?? []), ...members.map(({ address }) => address)]
+    return [...(isOurs ? servers : []), ...peers.flatMap((peer) => at(survey, peer, ['balancer']))]
   })
 }
 

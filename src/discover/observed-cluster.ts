@@ -86,6 +86,7 @@ const machineOf = (survey: Survey, { name, address, roles }: MachineSpec, machin
     proxy: roles.includes('balancer') ? proxyOf(survey, host, machines) : undefined,
     keepalived: keepalived && { ...startedBy(keepalived), config: keepalived.configs[0] ?? '' },
     otherTraffic: roles.includes('balancer') ? otherTrafficOn(survey, host) : undefined,
+    ...(programOf(host, 'pacemaker') ? { otherTraffic: `Pacemaker runs on ${name}, and may move its resources or fence the machine` } : {}),
   })
 }
 
@@ -127,7 +128,7 @@ export const observedCluster = (
   const found = machinesOf(survey)
   const details = new Map(found.map((machine) => [machine.name, machineOf(survey, machine, found)]))
   const kind = [...details.values()].find(({ proxy }) => proxy)?.proxy?.kind
-  // keepalived without a proxy is a kind of load balancer that quorate knows only from outside.
+  // keepalived without a proxy, and somebody else's Pacemaker, are load balancers that quorate knows only from outside.
   const machines = found
     .map((machine) => (kind ? machine : { ...machine, roles: machine.roles.filter((role) => role !== 'balancer') }))
     .filter(({ roles }) => roles.length > 0)

@@ -31,6 +31,8 @@ const configs: Partial<Record<SurveyedProgram, { flags: string[]; usual: string[
   haproxy: { flags: ['-f'], usual: ['/etc/haproxy/haproxy.cfg', '/usr/local/etc/haproxy/haproxy.cfg'] },
   nginx: { flags: ['-c'], usual: ['/etc/nginx/nginx.conf', '/usr/local/nginx/conf/nginx.conf'] },
   keepalived: { flags: ['-f', '--use-file'], usual: ['/etc/keepalived/keepalived.conf', '/usr/local/etc/keepalived/keepalived.conf'] },
+  corosync: { flags: ['-c'], usual: ['/etc/corosync/corosync.conf'] },
+  pacemaker: { flags: [], usual: ['/var/lib/pacemaker/cib/cib.xml'] },
 }
 
 /** Also paths that may not exist. */

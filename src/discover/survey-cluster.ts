@@ -3,6 +3,7 @@ import { reasonOf } from '../base/reason.js'
 import { hostAndPort } from '../client/kubeconfig.js'
 import { instanceOn } from '../doctor/live/balancers.js'
 import type { Known } from '../doctor/live/topology.js'
+import { pacemakerHasEndpoint } from '../doctor/pacemaker/hosts.js'
 import { dialHosts } from '../machine/dial.js'
 import type { MachineSpec } from '../model/cluster.js'
 import { describe } from '../model/codes.js'
@@ -129,6 +130,7 @@ class Search {
 
   /** What the search cannot know about the load balancers. */
   #aboutBalancers(known: Known, holder: string | undefined, isOneDown: boolean): Survey['unexamined'] {
+    if (known.hosts.some((host) => pacemakerHasEndpoint(known, host))) return []
     const instances = known.hosts.flatMap((host) => instanceOn(known, host) ?? [])
     const remedy = 'name them as further hosts'
     if (instances.length === 0 && holder)

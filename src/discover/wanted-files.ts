@@ -4,6 +4,7 @@ import { isIP } from 'node:net'
 import { posix } from 'node:path'
 import { contextIn, hostAndPort, pemField, serverIn } from '../client/kubeconfig.js'
 import { yamlIn } from '../doctor/live/topology.js'
+import { parseCorosync } from '../doctor/pacemaker/corosync.js'
 import type { SurveyedFile } from '../model/survey.js'
 import type { Found } from './programs.js'
 import type { Question } from './read-files.js'
@@ -83,6 +84,9 @@ const ofKubeconfig = ({ path, text }: SurveyedFile): Wanted[] => {
 export const namedIn = (file: SurveyedFile, of: Found | undefined): Wanted[] => {
   if (!of) return ofKubeconfig(file)
   const { program, configs } = of.process
+  if (program === 'pacemaker') return []
+  // Its key file is never read.
+  if (program === 'corosync') return hostNames(parseCorosync(file.text).members.map(({ address }) => address))
   const text = file.text.replace(/^\s*[#!].*/gm, '')
   // nginx looks for a relative path beside its main file, keepalived beside the file that names it.
   const folder = posix.dirname(program === 'nginx' ? (configs[0] ?? file.path) : file.path)

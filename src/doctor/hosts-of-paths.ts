@@ -2,7 +2,7 @@ import { basename, dirname, relative, sep } from 'node:path'
 
 /** Folders that hold a part of a host's configuration, so that they are not hosts themselves. */
 const partOfHost =
-  /^(etc|usr|var|lib|opt|run|srv|root|home|default|sysconfig|systemd|system|units?|services?|haproxy|nginx|keepalived|etcd|kubernetes|kube(let|adm|-vip|-proxy)|\.kube|manifests|patches|pki|ssl|conf|configs?|cfg|bin|scripts|includes?|snippets|streams?|files|templates|.*\.d|.*-(enabled|available))$/i
+  /^(etc|usr|var|lib|opt|run|srv|root|home|default|sysconfig|systemd|system|units?|services?|haproxy|nginx|keepalived|corosync|pacemaker|cib|etcd|kubernetes|kube(let|adm|-vip|-proxy)|\.kube|manifests|patches|pki|ssl|conf|configs?|cfg|bin|scripts|includes?|snippets|streams?|files|templates|.*\.d|.*-(enabled|available))$/i
 
 const isInside = (path: string, folder: string): boolean => path === folder || path.startsWith(folder.endsWith(sep) ? folder : folder + sep)
 

@@ -7,12 +7,14 @@ import { certificates } from './kubernetes/certificates.js'
 import { kubernetes } from './kubernetes/program.js'
 import { liveRules } from './live/rules.js'
 import { nginx } from './nginx/program.js'
+import { corosync } from './pacemaker/corosync-rules.js'
+import { pacemaker } from './pacemaker/program.js'
 import type { Program, Rule } from './program.js'
 import { namesRule } from './silence.js'
 import { systemd } from './systemd/rules.js'
 
 /** The programs whose files doctor reads. */
-export const programs: readonly Program[] = [haproxy, nginx, keepalived, etcd, kubernetes, certificates, systemd]
+export const programs: readonly Program[] = [haproxy, nginx, keepalived, corosync, pacemaker, etcd, kubernetes, certificates, systemd]
 
 /** All rules, also those that need no file. */
 export const rules: readonly Rule[] = [...programs.flatMap((program) => program.rules), ...liveRules]

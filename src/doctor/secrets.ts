@@ -17,6 +17,9 @@ const patterns = [
   String.raw`(\bX-[\w-]{0,40}(?:key|token|secret|auth):?\\?[ \t]{1,20})${value}`,
   String.raw`(\s(?:-u|--user)[ \t=]{0,20}["']?[^\s:]{1,200}:)([^\s"']+)`,
   String.raw`(\b(?:mysql\w{0,5}|sshpass)\b[^\n]{0,200}?\s-p ?|\bredis-cli\b[^\n]{0,200}?\s-a )([^\s"']+)`,
+  // The parameters of Pacemaker's resources, such as the password of a fence device.
+  String.raw`(\bname=["'][\w-]{0,40}(?:pass|pwd|secret|token|key|community)[\w-]{0,40}["'][^<>]{0,200}?\svalue=)("[^"]+"|'[^']+')`,
+  String.raw`(\bvalue=)("[^"<]{1,200}"|'[^'<]{1,200}')(?=[^<>]{0,200}?\sname=["'][\w-]{0,40}(?:pass|pwd|secret|token|key|community))`,
   // A bootstrap token, a JSON web token, and a line of a key.
   String.raw`(^|[\s"'=])([a-z0-9]{6}\.[a-z0-9]{16}(?![\w.:-])|eyJ[\w-]{10,}\.[\w.-]+|(?!/)[a-z0-9+/]{60,}={0,2})`,
 ].map((source) => new RegExp(source, 'gi'))

@@ -37,7 +37,7 @@ export interface ObservedMachine {
   etcd?: StartedBy & { name: string; clientUrl: string; peerUrl: string; dataDir: string }
   proxy?: ObservedProxy
   keepalived?: StartedBy & { config: string }
-  /** What its proxy or keepalived serves besides the API: "keepalived also holds 192.0.2.20". */
+  /** What else a fault of this machine would disturb: "keepalived also holds 192.0.2.20". */
   otherTraffic?: string
 }
 

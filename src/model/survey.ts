@@ -26,6 +26,8 @@ export const surveyedPrograms = [
   'haproxy',
   'nginx',
   'keepalived',
+  'corosync',
+  'pacemaker',
   'kube-vip',
   'containerd',
   'crio',
@@ -51,7 +53,7 @@ export interface SurveyedProcess {
   unit?: string
   /** The manifest of the static pod that runs it. */
   manifest?: string
-  /** haproxy, nginx, keepalived: the main configuration files, as paths among the `files` of the host. */
+  /** haproxy, nginx, keepalived, Corosync, Pacemaker: the main configuration files, as paths among the `files` of the host. */
   configs: string[]
 }
 
@@ -110,7 +112,8 @@ export interface SurveyedHost {
   /** On a live host: the name of its node, otherwise its host name. */
   name: string
   /**
-   * On a live host: the configuration of haproxy, nginx and keepalived with included files and check scripts; units, drop-ins and
+   * On a live host: the configuration of haproxy, nginx and keepalived with included files and check scripts; corosync.conf and
+   * cib.xml; units, drop-ins and
    * environment files; static pod manifests; kubeconfigs; the configuration of etcd, kubelet, kube-proxy and containerd (with
    * hosts.toml); /var/lib/kubelet/kubeadm-flags.env; /etc/cni/net.d; the audit policy and other plain files that flags name.
    */

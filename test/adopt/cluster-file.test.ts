@@ -8,6 +8,7 @@ import { corefileSettings } from '../../src/adopt/corefile.js'
 import { otherKind } from '../../src/adopt/foundation.js'
 import { loadCluster } from '../../src/config/load.js'
 import type { Survey } from '../../src/model/survey.js'
+import { sample } from '../doctor/samples.js'
 import { bareHost, kubeadmCluster, running } from './survey.js'
 
 let root: string
@@ -319,6 +320,30 @@ describe('load balancers with keepalived', () => {
     ])
     const { spec } = adopted(shared, { keepBalancers: true })
     expect([spec.balancer, spec.machines.length]).toEqual(['external', 4])
+  })
+})
+
+describe('a cluster with Pacemaker', () => {
+  const withPacemaker = (...edits: string[]) => {
+    const { survey } = kubeadmCluster(3)
+    survey.endpoint = { host: '10.99.0.10', address: '10.99.0.10', port: 6443 }
+    for (const { files, live } of survey.hosts.slice(0, 3)) {
+      files.push(sample('pacemaker/cib.xml', '192.0.2.10', '10.99.0.10', ...edits))
+      live.processes.push(running('pacemaker'))
+    }
+    return survey
+  }
+
+  it('keeps it as a load balancer of the owner', () => {
+    const { spec, notes } = adopted(withPacemaker())
+    expect(spec.balancer).toBe('external')
+    expect(notes).toContain('Pacemaker stays yours')
+  })
+
+  it('is refused if Pacemaker runs a program that quorate restarts', () => {
+    expect(refusals(withPacemaker('class="ocf" provider="site" type="haproxy"', 'class="systemd" type="kubelet"'))).toEqual(
+      [1, 2, 3].map((n) => `cp-${n}: Pacemaker starts and stops its kubelet, which quorate has to restart`),
+    )
   })
 })
 

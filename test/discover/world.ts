@@ -22,8 +22,9 @@ const factsOf = ({ name, addresses, runs = [], neighbours = {} }: Host) =>
     ...runs.flatMap((line, i) => {
       const argv = line.split(' ')
       const [program] = argv
-      const unit = [`Id=${program}.service`, 'LoadState=loaded', 'ActiveState=active', 'UnitFileState=enabled', `MainPID=${i + 2}`, '']
-      const cgroup = `0::/system.slice/${program}.service`
+      const service = program === 'pacemakerd' ? 'pacemaker' : program
+      const unit = [`Id=${service}.service`, 'LoadState=loaded', 'ActiveState=active', 'UnitFileState=enabled', `MainPID=${i + 2}`, '']
+      const cgroup = `0::/system.slice/${service}.service`
       const process = ['process', i + 2, program.slice(0, 15), 'host', cgroup, program, '/', base64(argv.join('\0')), '']
       return [process.join('\t'), ...unit.map((one) => `unit\t${one}`)]
     }),
@@ -42,6 +43,7 @@ const answersOf = ({ files = {} }: Host, script: string) =>
 export class World extends Logins {
   /** The addresses at which a login was tried. */
   readonly tried = new Set<string>()
+  readonly scripts: string[] = []
 
   constructor(
     private readonly hosts: Host[],
@@ -57,6 +59,7 @@ export class World extends Logins {
     const data = { address, user: 'root', port: 22, said: 'No route to host' }
     const fake = new FakeMachine(address, address, (script) => {
       this.tried.add(address)
+      this.scripts.push(script)
       if (!host || host.isDown) throw problemError('ssh-connection-failed', data)
       if (!this.trusted.includes(hostName)) throw problemError('host-key-unknown', data)
       return { stdout: script.includes('facts.sh') ? factsOf(host) : answersOf(host, script) }

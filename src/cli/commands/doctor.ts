@@ -15,7 +15,7 @@ const wrongUse = (given: Given): string | undefined => {
 export const doctor = defineCommand({
   path: 'doctor',
   summary: 'Find what makes any cluster highly available in name only',
-  about: `Reads the configuration of haproxy, nginx, keepalived, etcd and kubeadm, systemd units, static pod manifests and kubeconfigs. With a folder for each host, it also compares the hosts. Needs no root and no cluster file. With --ssh or --kubeconfig, examines a live cluster and changes nothing on it.
+  about: `Reads the configuration of haproxy, nginx, keepalived, Corosync, Pacemaker, etcd and kubeadm, systemd units, static pod manifests and kubeconfigs. With a folder for each host, it also compares the hosts. Needs no root and no cluster file. With --ssh or --kubeconfig, examines a live cluster and changes nothing on it.
 Each finding has its consequence and the corrected lines. It is an error if a program cannot start, if one failure stops the API for 15 s or more, if normal use is cut off, or if data is open to the network. Passwords are never printed.`,
   arguments: [
     {

@@ -1,15 +1,17 @@
 import { known } from '../formats/setting.js'
 import { isLoopback, isWildcard } from '../formats/url.js'
 import { keepalivedReader } from '../keepalived/reader.js'
+import { cibReader } from '../pacemaker/cib.js'
 import type { Site, SourceFile } from '../program.js'
 import { documentsOf, kubernetesReader, startsOf } from './reader.js'
 
-/** The virtual IPs of keepalived and kube-vip. */
+/** The virtual IPs of keepalived, Pacemaker and kube-vip. */
 export const virtualIpsOf = (site: Site): Set<string | undefined> =>
   new Set([
     ...site
       .read(keepalivedReader)
       .flatMap(({ config }) => config.flatMap(({ instances }) => instances.flatMap(({ addresses }) => addresses))),
+    ...site.read(cibReader).flatMap(({ config }) => config.resources.flatMap(({ address }) => address ?? [])),
     ...site
       .read(kubernetesReader)
       .flatMap(({ config }) =>

@@ -1,24 +1,41 @@
 import { hasAddress, processOf, programOf } from '../../model/survey.js'
 import type { Rule } from '../program.js'
-import { instanceOn, proxyOn } from './balancers.js'
+import { moverOn, proxyOn } from './balancers.js'
 import { addressesOf, nodeAddressOf } from './topology.js'
 
 const holderLost = [{ fault: 'holder-power', span: 'until repaired' as const }]
+
+const adviceFor = {
+  keepalived: {
+    several: ['# Allow the IP protocol 112 between the load balancers, and look whether their adverts arrive:', 'tcpdump -n ip proto 112'],
+    none: ['# Look why keepalived does not take it:', 'journalctl -u keepalived -n 50'],
+  },
+  pacemaker: {
+    several: [
+      "# Allow Corosync's UDP port, usually 5405, between the load balancers, and look whom each of them sees:",
+      'corosync-quorumtool -s',
+    ],
+    none: ['# Look why Pacemaker does not start it:', 'crm_mon --one-shot --inactive --failcounts'],
+  },
+}
 
 export const virtualIpHolders: Rule = {
   id: 'cluster/virtual-ip-holders',
   title: 'The virtual IP is on no host, or on several',
   explanation: `Exactly one load balancer must have the virtual IP. Two have it if they do not receive each other's adverts: a firewall
 drops the IP protocol 112, the network drops multicast, or their settings differ. It also stays behind if keepalived was
-killed. None has it if all checks fail. Doctor reads the hosts within a few seconds, so run it again to rule out a failover.`,
+killed. With Pacemaker, two have it if nodes continue without a majority. None has it if all checks fail, or Pacemaker has no
+majority. Doctor reads the hosts within a few seconds, so run it again to rule out a failover.`,
   *check({ survey }) {
     const address = survey.endpoint?.address ?? ''
-    const balancers = survey.hosts.filter((host) => host.live && (instanceOn(survey, host) || programOf(host, 'kube-vip')?.manifest))
+    const balancers = survey.hosts.filter((host) => host.live && (moverOn(survey, host) || programOf(host, 'kube-vip')?.manifest))
     const holders = balancers.filter((host) => hasAddress(host, address))
     const [first, second] = holders
     // With BGP, every host of kube-vip has the address.
-    const usesVrrp = balancers.length > 0 && balancers.every((host) => instanceOn(survey, host))
-    if (!usesVrrp) return
+    const movers = balancers.map((host) => moverOn(survey, host))
+    const [mover] = movers
+    if (!mover || movers.includes(undefined)) return
+    const advice = adviceFor[mover]
     const mayBeElsewhere =
       survey.unreached?.some(({ roles }) => roles.includes('balancer') || roles.includes('control-plane')) ||
       balancers.length < 2 ||
@@ -28,25 +45,22 @@ killed. None has it if all checks fail. Doctor reads the hosts within a few seco
         message: `${holders.map(({ name }) => name).join(' and ')} have the virtual IP ${address} at the same time.`,
         consequence: 'Connections break whenever a client or router learns the other hardware address.',
         harm: 'cuts-normal-use',
-        correction: [
-          '# Allow the IP protocol 112 between the load balancers, and look whether their adverts arrive:',
-          'tcpdump -n ip proto 112',
-        ],
+        correction: advice.several,
       }
-    else if (first && !processOf(first, 'keepalived'))
+    else if (first && !processOf(first, moverOn(survey, first) ?? mover))
       yield {
         host: first.name,
-        message: `${first.name} has the virtual IP ${address}, but its keepalived does not run.`,
+        message: `${first.name} has the virtual IP ${address}, but its ${mover} does not run.`,
         consequence: `If the proxy on ${first.name} fails, the address stays there, and the API is down until somebody logs in.`,
         outages: [{ fault: 'proxy-stop', span: 'until repaired' }],
-        correction: ['systemctl restart keepalived'],
+        correction: [`systemctl restart ${mover}`],
       }
     else if (!first && !mayBeElsewhere)
       yield {
         message: `None of ${balancers.map(({ name }) => name).join(', ')} has the virtual IP ${address}.`,
         consequence: 'The API is down now for every client of the endpoint.',
         harm: 'cuts-normal-use',
-        correction: ['# Look why keepalived does not take it:', 'journalctl -u keepalived -n 50'],
+        correction: advice.none,
       }
   },
 }
@@ -64,7 +78,7 @@ control planes do not help if the one machine before them fails.`,
       Object.values(live?.addresses ?? {}).some(([own]) => own?.startsWith(`${endpoint.address}/`) && !own.endsWith('/32')),
     )
     const listens = host && proxyOn(survey, host)?.listeners.some(({ port }) => port === endpoint.port)
-    if (host && listens && !instanceOn(survey, host))
+    if (host && listens && !moverOn(survey, host))
       yield {
         host: host.name,
         message: `The endpoint ${endpoint.host} is the own address of ${host.name}.`,
@@ -82,7 +96,7 @@ export const nodeHasVirtualIp: Rule = {
 node reach another one.`,
   *check({ survey }) {
     const address = survey.endpoint?.address
-    if (!survey.hosts.some((host) => instanceOn(survey, host))) return
+    if (!survey.hosts.some((host) => moverOn(survey, host))) return
     for (const node of survey.api?.nodes?.filter((one) => nodeAddressOf(one) === address) ?? []) {
       const { name } = node.metadata
       yield {

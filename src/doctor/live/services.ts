@@ -1,9 +1,12 @@
 import { hasAddress, programOf, type Survey, type SurveyedHost, type SurveyedProcess } from '../../model/survey.js'
+import { pacemakerHasEndpoint, pacemakerPeersOf, pacemakerRuns } from '../pacemaker/hosts.js'
 import type { Rule } from '../program.js'
 import { instanceOn, proxyOn } from './balancers.js'
 
 /** A host can also have a web server or an etcd that the cluster does not use. */
 const serves = (survey: Survey, host: SurveyedHost, { program }: SurveyedProcess): boolean => {
+  if (pacemakerRuns(host, program)) return false
+  if (program === 'corosync' || program === 'pacemaker') return pacemakerHasEndpoint(survey, host)
   if (program === 'keepalived') return instanceOn(survey, host) !== undefined
   if (program === 'etcd') return survey.etcd?.some(({ machine }) => machine === host.name) === true
   if (program === 'kubelet') return survey.api?.nodes?.some(({ metadata }) => metadata.name === host.name) === true
@@ -16,6 +19,7 @@ export const notRunning: Rule = {
   explanation: `While the other hosts work, nobody notices that a standby is down, or that its service was started by hand and never
 enabled. The cluster then has less redundancy than its configuration shows.`,
   *check({ survey }) {
+    const members = survey.hosts.flatMap((host) => pacemakerPeersOf(survey, host))
     for (const host of survey.hosts) {
       const { stopped = [], processes = [], units = {} } = host.live ?? {}
       const naming = survey.hosts.find((other) => instanceOn(survey, other)?.peers.some((peer) => hasAddress(host, peer)))
@@ -26,6 +30,14 @@ enabled. The cluster then has less redundancy than its configuration shows.`,
           consequence: 'This host does not take over the virtual IP.',
           correction: ['systemctl enable --now keepalived'],
         }
+      const isListed = members.some(({ name, address = '' }) => hasAddress(host, address) || (name ?? address) === host.live?.hostname)
+      if (isListed && !programOf(host, 'pacemaker'))
+        yield {
+          host: host.name,
+          message: `Pacemaker neither runs nor is enabled, although Corosync has this host in its list of nodes.`,
+          consequence: 'This host does not take over the virtual IP.',
+          correction: ['systemctl enable --now corosync pacemaker'],
+        }
       for (const { program, unit, manifest } of stopped.filter((one) => serves(survey, host, one)))
         yield {
           host: host.name,
@@ -33,8 +45,9 @@ enabled. The cluster then has less redundancy than its configuration shows.`,
           consequence: 'The cluster survives one failure less.',
           correction: [unit ? `journalctl -u ${unit} -n 50` : 'journalctl -u kubelet -n 50'],
         }
+      // pacemaker.service starts Corosync.
       for (const { program, unit = '' } of processes.filter((one) => serves(survey, host, one)))
-        if (units[unit]?.enabled === false)
+        if (units[unit]?.enabled === false && program !== 'corosync')
           yield {
             host: host.name,
             message: `${unit} runs, but is not enabled.`,

@@ -20,7 +20,7 @@ that path would look better than it is.`,
   'doctor-examined-nothing': {
     title: 'Nothing was examined',
     message: 'doctor found no configuration that it can examine',
-    remedy: 'name files of haproxy, nginx, keepalived, etcd, systemd or kubeadm, static pod manifests or kubeconfigs',
+    remedy: 'name files of haproxy, nginx, keepalived, Corosync, Pacemaker, etcd, systemd or kubeadm, static pod manifests or kubeconfigs',
     explain: `The output names each file with the reason. doctor recognises files by their content and name. For a template, examine the
 file that is made from it.`,
     exit: 2,

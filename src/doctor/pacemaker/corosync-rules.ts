@@ -1,0 +1,85 @@
+import { type Parsed, type Program, placeOf, type Rule, type Site } from '../program.js'
+import { type Corosync, corosyncReader } from './corosync.js'
+import { pacemakerHasEndpoint } from './hosts.js'
+
+/** A live host can also be in a cluster of Corosync that has nothing to do with the API. */
+const configsOf = ({ survey, read }: Site): Parsed<Corosync>[] =>
+  read(corosyncReader).filter(
+    ({ file }) => !survey.endpoint || survey.hosts.some((host) => host.name === file.host && pacemakerHasEndpoint(survey, host)),
+  )
+
+const syntax: Rule = {
+  id: 'corosync/syntax',
+  title: 'Corosync cannot read its file',
+  explanation: `Each line of corosync.conf opens a section, sets one value or closes a section. A comment needs a line of its own. Doctor checks
+only this structure; corosync -t also checks the values.`,
+  *check(site) {
+    for (const { file, config } of configsOf(site))
+      if (config.broken)
+        yield {
+          ...placeOf(file, config.broken.line),
+          message: config.broken.text,
+          consequence: 'Corosync does not start with this file, and Pacemaker does not start without Corosync.',
+          harm: 'cannot-start',
+          correction: ['# Correct the line, and check the file:', 'corosync -t'],
+        }
+  },
+}
+
+const unencrypted: Rule = {
+  id: 'corosync/unencrypted',
+  title: 'The traffic of Corosync is not encrypted',
+  explanation: `Corosync 3 neither authenticates nor encrypts its traffic unless its file says so, and the example of Debian's package turns both
+off. Pacemaker sends its whole configuration through it, with the passwords of fence devices, and obeys what it receives.
+Only the transport knet can encrypt.`,
+  *check(site) {
+    for (const { file, config } of configsOf(site)) {
+      const totem = (name: string) => config.values.get(`totem.${name}`)
+      const lacks = (name: string): boolean => (totem(name) ? totem(name)?.text === 'none' : totem('secauth')?.text !== 'on')
+      if (config.broken || !config.values.has('totem') || !lacks('crypto_cipher')) continue
+      const isOpen = lacks('crypto_hash')
+      yield {
+        ...placeOf(file, (totem('crypto_cipher') ?? totem('secauth') ?? config.values.get('totem'))?.line ?? 1),
+        message: `The traffic of Corosync is ${isOpen ? 'neither authenticated nor' : 'not'} encrypted.`,
+        consequence: `Whoever is on this network can read the configuration of Pacemaker${isOpen ? ', and can pose as a node to change it' : ''}.`,
+        harm: isOpen ? 'exposes-data' : undefined,
+        correction: [
+          'transport: knet',
+          'crypto_cipher: aes256',
+          'crypto_hash: sha256',
+          '# Give all nodes the same key from corosync-keygen. Restart them together, with Pacemaker in maintenance mode.',
+        ],
+      }
+    }
+  },
+}
+
+const listOf = ({ members }: Corosync): string[] =>
+  members.map(({ name, id, address, votes }) =>
+    [name, address, id && `id ${id}`, votes !== 1 && `${votes} votes`].filter(Boolean).join(' '),
+  )
+
+const nodesDiffer: Rule = {
+  id: 'corosync/nodes-differ',
+  title: 'The nodes of Corosync have different lists of nodes',
+  explanation: `Each node counts the majority from its own list, and knet accepts traffic only from the nodes in it. Lists differ after a node
+was added or removed on some hosts only.`,
+  *check(site) {
+    const all = configsOf(site)
+    for (const { file, config } of all) {
+      const first = all.find((one) => one.config.members.some(({ address }) => config.members.some((own) => own.address === address)))
+      if (!first || first.file.host === file.host) continue
+      const [here, there] = [listOf(config), listOf(first.config)]
+      const odd = [...here.filter((one) => !there.includes(one)), ...there.filter((one) => !here.includes(one))]
+      if (odd.length > 0)
+        yield {
+          ...placeOf(file, config.values.get('nodelist')?.line ?? 1),
+          message: `The list of nodes differs from that of ${first.file.host ?? first.file.path} in: ${odd.join('; ')}.`,
+          consequence: 'A node may be unable to join, and the nodes can disagree about who has the majority.',
+          correction: ['# Give all nodes the same file, and load it:', 'corosync-cfgtool -R'],
+        }
+    }
+  },
+}
+
+export const corosync: Program = { ...corosyncReader, rules: [syntax, unencrypted, nodesDiffer] }
