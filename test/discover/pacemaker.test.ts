@@ -3,7 +3,7 @@ import { observedCluster } from '../../src/discover/observed-cluster.js'
 import { withSurvey } from '../../src/discover/survey-cluster.js'
 import { examine } from '../../src/doctor/examine.js'
 import { harmOf } from '../../src/faults/on-hosts.js'
-import { faults } from '../../src/faults/table.js'
+import { faultTable } from '../../src/faults/table.js'
 import { ip, kubeconfig } from '../doctor/live/surveys.js'
 import { sample } from '../doctor/samples.js'
 import { type Host, World } from './world.js'
@@ -52,6 +52,6 @@ it('is observed as a load balancer of the owner, whose machines a drill does not
   const cluster = observedCluster(await surveyOf(worldOf(hosts())), 'shop', [])
   expect(cluster.balancer).toBe('external')
   expect(cluster.machines.map(({ roles }) => roles)).toEqual(Array(3).fill(['control-plane']))
-  const fault = faults.find(({ id }) => id === 'control-plane-isolated')
+  const fault = faultTable.find(({ category, victim }) => category === 'network' && victim.includes('API server'))
   expect(harmOf({ ...fault, namedOnHosts: undefined }, cluster, {})).toContain('Pacemaker runs on lb-1')
 })

@@ -31,6 +31,7 @@ const cases: Record<string, [Edits, Edits, ...string[]]> = {
   ],
   'a comment after a brace': [[], ['quorum {', 'quorum { # votes'], 'error corosync/syntax 8'],
   'a missing brace': [[], [/\}\n$/, ''], 'error corosync/syntax 11'],
+  'an empty file': [[], [/.*/s, ''], 'error corosync/syntax 1'],
   'a byte order mark': [[], [/^/, '\uFEFF'], 'error corosync/syntax 1'],
   'no encryption': [[], ['aes256', 'none'], 'warning corosync/unencrypted 5'],
   'no authentication': [[], [/ {2}crypto.*\n/g, ''], 'error corosync/unencrypted 2'],

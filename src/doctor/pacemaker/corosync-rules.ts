@@ -36,7 +36,7 @@ Only the transport knet can encrypt.`,
     for (const { file, config } of configsOf(site)) {
       const totem = (name: string) => config.values.get(`totem.${name}`)
       const lacks = (name: string): boolean => (totem(name) ? totem(name)?.text === 'none' : totem('secauth')?.text !== 'on')
-      if (config.broken || !config.values.has('totem') || !lacks('crypto_cipher')) continue
+      if (config.broken || !lacks('crypto_cipher')) continue
       const isOpen = lacks('crypto_hash')
       yield {
         ...placeOf(file, (totem('crypto_cipher') ?? totem('secauth') ?? config.values.get('totem'))?.line ?? 1),

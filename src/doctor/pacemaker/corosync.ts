@@ -55,6 +55,7 @@ export const parseCorosync = (text: string): Corosync => {
   }
   const [unclosed] = open
   if (unclosed) return { values, members: [], broken: { text: 'The section is not closed.', line: unclosed.line } }
+  if (!values.has('totem')) return { values, members: [], broken: { text: 'The file has no section totem.', line: 1 } }
   const members = nodes.map((node) => ({
     name: node.get('name'),
     id: node.get('nodeid'),
