@@ -1,9 +1,10 @@
 #!/bin/sh
 # Prints the state of a load balancer, one fact per line with its name first, then the statistics of haproxy. Run over SSH.
-#   proxy, keepalived  the systemd service of each, or the name of its process if it is no service
-#   config             configuration file of the proxy
-#   socket             stats socket of haproxy, or empty
-: "${proxy:?}" "${keepalived:?}" "${config?}" "${socket?}"
+#   proxy    its systemd service, or the name of its process if it is no service
+#   config   configuration file of the proxy
+#   socket   stats socket of haproxy, or empty
+#   manager  facts.sh of the program that moves the virtual IP, with its parameters, or empty
+: "${proxy:?}" "${config?}" "${socket?}" "${manager?}"
 exec 2>/dev/null
 state_of() {
   case $1 in
@@ -12,13 +13,9 @@ state_of() {
   esac
 }
 echo "unit $(state_of "$proxy")"
-echo "keepalived $(state_of "$keepalived")"
+# Before anything that may wait, so that all balancers report their addresses at the same moment.
 echo "ip $(ip -j -4 addr show)"
-# The state of an instance that was removed from the configuration stays FAULT.
-sed -n 's/^vrrp_instance \([^ ]*\) .*/\1/p' /etc/keepalived/keepalived.conf | while read -r instance; do
-  read -r state < "/run/keepalived-state-$instance" && [ "$state" = FAULT ] && echo "fault $instance"
-done
-[ -r /run/keepalived-check ] && read -r checked < /run/keepalived-check && echo "checked $(($(date +%s) - checked))"
+(eval "$manager")
 echo "config $(sha256sum < "$config")"
 echo stat
 [ -S "$socket" ] || exit 0

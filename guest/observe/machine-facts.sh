@@ -6,7 +6,8 @@
 #   present  paths whose existence is checked, one per line
 #   written  configuration files to check for quorate's mark, one per line
 #   units    systemd units whose state is requested, one per line
-: "${files?}" "${folders?}" "${present?}" "${written?}" "${units?}"
+#   managing those of them that move the virtual IP, separated by spaces
+: "${managing?}" "${files?}" "${folders?}" "${present?}" "${written?}" "${units?}"
 largest=$((32 * 1024 * 1024))
 newline='
 '
@@ -33,9 +34,9 @@ echo "ip $(ip -j -4 addr show)"
 [ -r /usr/local/share/quorate/versions ] && while read -r line; do echo "version $line"; done < /usr/local/share/quorate/versions
 
 # A unit starts at boot if a target has a link to it, and it is not masked.
-for unit in kubelet.service etcd.service haproxy.service nginx.service keepalived.service; do
-  set -- /etc/systemd/system/*.wants/$unit
-  if [ ! -L "$1" ] || [ -c /etc/systemd/system/$unit ]; then echo "disabled $unit"; fi
+for unit in kubelet.service etcd.service haproxy.service nginx.service $managing; do
+  set -- /etc/systemd/system/*.wants/"$unit"
+  if [ ! -L "$1" ] || [ -c "/etc/systemd/system/$unit" ]; then echo "disabled $unit"; fi
 done
 
 # Each line of a list becomes one argument, even with special characters.

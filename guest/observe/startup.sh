@@ -6,7 +6,8 @@
 #   wanted   units that those start
 #   files    files that must exist
 #   readers  configuration files whose certificates and keys must exist
-: "${enabled?}" "${wanted?}" "${files?}" "${readers?}"
+#   validator  a command that tests the configuration of what moves the virtual IP, or empty
+: "${validator?}" "${enabled?}" "${wanted?}" "${files?}" "${readers?}"
 PATH=$PATH:/usr/local/bin:/usr/sbin:/sbin
 exec 2>/dev/null
 has() { case " $enabled $wanted " in *" $1.service "*) ;; *) return 1 ;; esac; }
@@ -34,7 +35,8 @@ validate() {
 }
 ! has haproxy || validate haproxy -c -f /etc/haproxy/haproxy.cfg
 ! has nginx || validate nginx -t -q
-! has keepalived || validate keepalived --config-test
+# shellcheck disable=SC2086 # a command with its arguments
+[ -z "$validator" ] || validate $validator
 ! has containerd || [ ! -e /etc/containerd/config.toml ] || validate containerd --config /etc/containerd/config.toml config dump
 
 # A unit is stale if a file has changed after its newest process started; a reload of a proxy starts new ones. The margin covers steps of the clock.

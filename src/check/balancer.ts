@@ -1,5 +1,6 @@
 import { apiServerCount, type Cluster, type MachineSpec } from '../model/cluster.js'
 import type { BalancerFacts, Observed } from '../model/observed.js'
+import { proxyIn } from '../model/proxy.js'
 import { apiEndpoints, proxyPlace } from '../render/endpoint.js'
 import { broken, type Claim, defineClaim, type Finding, fine, judgeAll, listed, notSeen, wrong } from './claim.js'
 import { withBackendStates, withBalancerLogins, withOwnConfiguration } from './requirements.js'
@@ -7,7 +8,7 @@ import { withBackendStates, withBalancerLogins, withOwnConfiguration } from './r
 const proxies = (cluster: Cluster): MachineSpec[] => cluster.machines.filter((m) => proxyPlace(cluster, m) !== undefined)
 const hasProxy = (cluster: Cluster): boolean => proxies(cluster).length > 0
 /** Open-source nginx does not report the state of its backends. */
-const reportsBackends = (cluster: Cluster): boolean => hasProxy(cluster) && cluster.balancer !== 'nginx-keepalived'
+const reportsBackends = (cluster: Cluster): boolean => hasProxy(cluster) && proxyIn(cluster) === 'haproxy'
 
 const perProxy = (cluster: Cluster, observed: Observed, look: (facts: BalancerFacts) => Finding | Finding[]): Finding[] =>
   proxies(cluster).flatMap(({ name }) => {

@@ -1,12 +1,13 @@
 import { balancers, type Cluster, entryAddresses, hasOnlyName, hasVirtualIp } from '../model/cluster.js'
 import type { Observed } from '../model/observed.js'
-import { broken, type Claim, defineClaim, fine, held, type Judgement, judgeAll, listed, notSeen, unseen, wrong } from './claim.js'
+import { broken, type Claim, defineClaim, fine, held, type Judgement, judgeAll, listed, unseen, wrong } from './claim.js'
+import { commandsOf, majorityClaims, perBalancer } from './majority.js'
 import { withBalancerLogins } from './requirements.js'
 
 const judgeHolders = (cluster: Cluster, observed: Observed, address: string, holders: readonly string[]): Judgement => {
   const known = balancers(cluster).map((m) => m.name)
-  if (holders.length > 1)
-    return broken('virtual-ip-duplicated', `${listed(holders)} hold ${address}`, { machine: holders[1] ?? '', data: { address } })
+  const data = { address, units: commandsOf(cluster).units }
+  if (holders.length > 1) return broken('virtual-ip-duplicated', `${listed(holders)} hold ${address}`, { machine: holders[1] ?? '', data })
   const [holder] = holders
   if (holder && !known.includes(holder))
     return broken('virtual-ip-on-wrong-machine', `${holder} holds ${address}`, { machine: holder, data: { address } })
@@ -16,7 +17,7 @@ const judgeHolders = (cluster: Cluster, observed: Observed, address: string, hol
     return !facts || facts.reachable === false
   })
   if (hidden.length > 0) return unseen(`${listed(hidden)} not reachable${holder ? `; ${holder} holds ${address}` : ''}`, hidden[0])
-  if (!holder) return broken('virtual-ip-unassigned', `no machine holds ${address}`, { machine: known[0] ?? '', data: { address } })
+  if (!holder) return broken('virtual-ip-unassigned', `no machine holds ${address}`, { machine: known[0] ?? '', data })
   return held(`${holder} holds ${address}`)
 }
 
@@ -54,10 +55,10 @@ const standby = defineClaim({
   applies: hasVirtualIp,
   requires: [withBalancerLogins],
   judge: (cluster, observed) => {
-    const findings = balancers(cluster).map(({ name }) => {
-      const { reachable, standby } = observed.balancers.find((one) => one.machine === name) ?? {}
-      if (reachable === false || !standby) return notSeen(name, 'the state of keepalived is unknown')
-      return standby === 'ready' ? fine(name) : wrong(name, standby)
+    const findings = perBalancer(cluster, observed, ({ machine, standby, restrictions }) => {
+      if (!standby) return undefined
+      const repair = restrictions?.find(({ what }) => what === standby)?.undo ?? commandsOf(cluster).repair
+      return standby === 'ready' ? fine(machine) : wrong(machine, standby, { data: { repair } })
     })
     return judgeAll(findings, 'balancer-cannot-take-over', (all) => listed(all.map((one) => one.name)))
   },
@@ -75,4 +76,4 @@ const answers = defineClaim({
   },
 })
 
-export const entryClaims: readonly Claim[] = [oneHolder, othersHeld, standby, answers]
+export const entryClaims: readonly Claim[] = [...majorityClaims, oneHolder, othersHeld, standby, answers]

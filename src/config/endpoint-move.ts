@@ -1,5 +1,6 @@
 import { type ApiEntry, type Cluster, controlPlanes, entriesOf, hasOnlyName, hasVirtualIp, sameEntry } from '../model/cluster.js'
 import { type Problem, problem } from '../model/problem.js'
+import { usesRouterIds } from '../virtual-ip/managers.js'
 
 const textOf = ({ address, port }: ApiEntry): string => `${address}:${port}`
 const leadsTo = (cluster: Cluster, entry: ApiEntry): boolean => entriesOf(cluster).some((one) => sameEntry(one, entry))
@@ -27,7 +28,7 @@ export const refusedEndpoint = (applied: Cluster, wanted: Cluster): Problem[] =>
   }
   if (!leadsTo(wanted, applied.endpoint))
     return [problem('endpoint-in-use', { was, now, next: `add ${was} to spec.endpoint.also until all clients use ${now}` })]
-  return hasVirtualIp(applied) ? changedRouterIds(applied, wanted) : []
+  return usesRouterIds(applied) && usesRouterIds(wanted) ? changedRouterIds(applied, wanted) : []
 }
 
 /**

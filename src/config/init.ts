@@ -1,5 +1,5 @@
 import { formatAddress } from '../base/ipv4.js'
-import type { BalancerKind, Cluster, TimingName } from '../model/cluster.js'
+import { type BalancerKind, type Cluster, hasVirtualIp, type TimingName } from '../model/cluster.js'
 import { defaults } from './defaults.js'
 import { loadCluster } from './load.js'
 import { isRoomy } from './roomy.js'
@@ -70,8 +70,8 @@ const machineLine = (row: Row): string =>
   `  - { name: ${row.name}, address: ${row.address}, ${row.zone ? `zone: ${row.zone}, ` : ''}roles: [${row.roles}] }`
 
 /** Writes a new cluster file as commented YAML. Machines get zones in turn, and addresses in 10.99.0.0/24. */
-export const initText = (options: InitOptions, balancer: BalancerKind = 'haproxy-keepalived'): string => {
-  const rows = rowsOf(options, balancer === 'haproxy-keepalived' || balancer === 'nginx-keepalived')
+export const initText = (options: InitOptions, balancer: BalancerKind = defaults.balancer): string => {
+  const rows = rowsOf(options, hasVirtualIp({ balancer }))
   const endpoint = endpointOf(rows, balancer)
   // More machines than a /24 need a larger machine subnet. Each node has a /24 of pods, so the pod subnet grows too.
   const wide = rows.some((row) => !/^10\.99\.0\.(?!25[45]$)/.test(row.address))
@@ -88,7 +88,7 @@ spec:
   endpoint:
     address: ${endpoint.address}
     port: 6443
-  # haproxy-keepalived | nginx-keepalived | node-local | external
+  # haproxy-keepalived | haproxy-pacemaker (needs three balancers) | nginx-keepalived | node-local | external
   balancer: ${balancer}
   # Sets all timeouts. fast: labs, and lightly loaded machines in one room; standard: other hosts in one city; wide-area: further apart.
   timing: ${options.timing ?? (options.hosts ? hostTiming : defaults.timing)}

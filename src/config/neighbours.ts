@@ -1,6 +1,7 @@
 import { overlaps, parseAddress, parseCidr, parsePool, within } from '../base/ipv4.js'
-import { type Cluster, entriesOf, entryAddresses, hasVirtualIp } from '../model/cluster.js'
+import { type Cluster, entriesOf, entryAddresses } from '../model/cluster.js'
 import { problemCodes } from '../model/problem-codes.js'
+import { usesRouterIds } from '../virtual-ip/managers.js'
 import { type FieldPath, type Finding, wrong } from './finding.js'
 import { machinePath } from './rules/rule.js'
 
@@ -72,7 +73,7 @@ const sharedService = ({ hosted: own }: Cluster, { name: otherName, hosted: othe
 }
 
 const pair = (own: Cluster, other: Cluster): Finding[] => {
-  const both = hasVirtualIp(own) && hasVirtualIp(other)
+  const both = usesRouterIds(own) && usesRouterIds(other)
   const address = entryAddresses(own).find((one) => entryAddresses(other).includes(one))
   const id = entriesOf(own).find((one) => entriesOf(other).some((their) => their.virtualRouterId === one.virtualRouterId))?.virtualRouterId
   const etcd = [own.etcd.external, other.etcd.external]

@@ -9,6 +9,7 @@ import {
   quorumOf,
   workers,
 } from '../model/cluster.js'
+import { neededBalancers } from '../virtual-ip/managers.js'
 
 export interface Survival {
   unit: 'machine' | 'zone'
@@ -28,7 +29,11 @@ export const lostWith = (cluster: Cluster, gone: readonly MachineSpec[]): string
     what.push(`the majority of etcd: ${left(members)} of ${members.length} members are left, ${quorumOf(members.length)} are needed`)
   }
   if (!cluster.hosted && left(controlPlanes(cluster)) === 0) what.push('every API server')
-  if (hasVirtualIp(cluster) && left(balancers(cluster)) === 0) what.push('every balancer, so the API cannot be reached')
+  const [all, remaining] = [balancers(cluster).length, left(balancers(cluster))]
+  if (hasVirtualIp(cluster) && remaining < neededBalancers(cluster, all)) {
+    const lost = remaining === 0 ? 'every balancer' : `the majority of the balancers (${remaining} of ${all} are left)`
+    what.push(`${lost}, so the API cannot be reached`)
+  }
   if (left(workers(cluster).length > 0 ? workers(cluster) : nodes(cluster)) === 0) what.push('every node that runs pods')
   const server = cluster.balancer === 'node-local' && !cluster.hosted ? gone.find((m) => m.address === cluster.endpoint.address) : undefined
   if (server && what.length === 0) what.push(`the endpoint ${cluster.endpoint.address}, for clients outside the nodes`)

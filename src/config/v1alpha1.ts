@@ -162,7 +162,7 @@ const spec = z
       })
       .optional(),
     network: network.optional(),
-    virtualRouterId: routerId('VRRP router ID, unique on the network segment; absent = derived from name and endpoint.'),
+    virtualRouterId: routerId('VRRP router ID for keepalived, unique on the network segment; absent = derived from name and endpoint.'),
     etcd: z
       .strictObject({ external: externalEtcd.optional(), ...sections.etcd })
       .meta({ description: 'Settings of etcd, or your own etcd cluster.' })

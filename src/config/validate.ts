@@ -1,7 +1,7 @@
 import type { Finding } from './finding.js'
 import { addonCharts, addonManifests, policiesNeedRouted } from './rules/addons.js'
 import { machineAddresses, uniqueAddresses } from './rules/addresses.js'
-import { balancerHasUse, someBalancer } from './rules/balancers.js'
+import { balancerAddresses, balancerHasUse, oddBalancers, someBalancer } from './rules/balancers.js'
 import { kubeletSettings, kubeProxySettings } from './rules/components.js'
 import { anonymousHealthChecks, controlPlaneFiles, controlPlanePatches } from './rules/control-plane-files.js'
 import { dnsSettings } from './rules/dns.js'
@@ -32,7 +32,7 @@ import { hardenedProfile } from './rules/security.js'
 import { disjointSubnets, dnsDomain, podBlocks, serviceSubnetSize, subnetTexts } from './rules/subnets.js'
 import { knownVersion } from './rules/version.js'
 import { machinesInZoneSubnets, partsCrossRouters, zoneSubnetTexts } from './rules/zone-subnets.js'
-import { kindsSpread, membersSpread, severalZones, zonesComplete } from './rules/zones.js'
+import { balancersSpread, kindsSpread, membersSpread, severalZones, zonesComplete } from './rules/zones.js'
 
 const rules: readonly Rule[] = [
   ...[clusterName, machineNames, zoneNames, uniqueNames],
@@ -52,9 +52,9 @@ const rules: readonly Rule[] = [
   ...[endpointName, extraNames, endpointHasAddress],
   ...[someControlPlane, someEtcd, oneEtcd, oddMembers, stackedComplete, etcdNotMixed, redundancy, rolesOnce],
   ...[etcdFlags, controlPlaneFiles, controlPlanePatches, anonymousHealthChecks],
-  ...[someBalancer, balancerHasUse],
+  ...[someBalancer, oddBalancers, balancerAddresses, balancerHasUse],
   ...[kubeletSettings, kubeProxySettings, dnsSettings, labelsAndTaints, placeForMetallb],
-  ...[zonesComplete, severalZones, kindsSpread, membersSpread],
+  ...[zonesComplete, severalZones, kindsSpread, membersSpread, balancersSpread],
   ...[addressPools, dnsReplicas, labGateway],
   ...[registries, proxy, firewallPorts],
   ...[nodePorts, hostedMembers, hostedService, endpointIsFree, hostedNetwork, hostIsAvailable],

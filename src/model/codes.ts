@@ -4,6 +4,7 @@ import { backupCodes } from './codes/backup.js'
 import { bundleCodes } from './codes/bundle.js'
 import { checkCodes } from './codes/check.js'
 import { functionCheckCodes } from './codes/check-function.js'
+import { majorityCheckCodes } from './codes/check-majority.js'
 import { clientCodes } from './codes/client.js'
 import { configCodes } from './codes/config.js'
 import { controlPlaneSettingCodes } from './codes/control-plane-settings.js'
@@ -67,6 +68,7 @@ const entries: Record<ProblemName, CodeEntry> = {
   ...hardeningCodes,
   ...handOverCodes,
   ...checkCodes,
+  ...majorityCheckCodes,
   ...endpointNameCodes,
   ...drillCodes,
   ...drillRunCodes,

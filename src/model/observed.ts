@@ -92,6 +92,29 @@ export interface BackendFacts {
   checkStatus: string
 }
 
+/** Something that a person has told the manager of the virtual IP. */
+export interface Restriction {
+  what: string
+  /** The command that ends it. */
+  undo: string
+  /** Whether it keeps the balancer from taking over. */
+  blocks: boolean
+}
+
+/** The view of one balancer, where a majority decides on the virtual IP. */
+export interface VoteFacts {
+  /** Whether it is part of a majority. */
+  quorate: boolean
+  /** Why there are no further facts. */
+  error?: string
+  /** The balancers that it is connected with, including itself. */
+  seen?: string[]
+  /** The balancers of its running configuration. */
+  members?: string[]
+  /** The number of votes from which it calculates the majority. */
+  expected?: number
+}
+
 export interface BalancerFacts {
   machine: string
   /** False = the machine was unreachable, so `running` means nothing. Absent = reachable. */
@@ -101,8 +124,12 @@ export interface BalancerFacts {
   backends: BackendFacts[]
   /** `ready`, or the reason why it cannot take over the virtual IP. Absent if unknown, and without a virtual IP. */
   standby?: string
-  /** MASTER, BACKUP, FAULT or STOP, as keepalived names them. Absent if unknown, and without a virtual IP. */
+  /** MASTER, BACKUP, FAULT or STOP, as keepalived names them. Absent if unknown, and without keepalived. */
   vrrpState?: string
+  /** These three are absent if unknown, and unless a majority decides on the virtual IP. */
+  vote?: VoteFacts
+  restrictions?: Restriction[]
+  encrypted?: boolean
   /** sha256 of the proxy's configuration, hex. */
   configSum?: string
 }

@@ -4,8 +4,10 @@ import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 import type { Cluster } from '../model/cluster.js'
 import type { BalancerFacts } from '../model/observed.js'
+import { proxyIn } from '../model/proxy.js'
 import { haproxyConfigPath } from '../render/haproxy.js'
 import { nginxConfigPath } from '../render/nginx.js'
+import { managerOf } from '../virtual-ip/managers.js'
 import { addressesOf, carries } from './machine-facts.js'
 
 /** State of a balancer, collected in one round trip. */
@@ -15,17 +17,18 @@ export interface BalancerSight {
   holds: string[]
 }
 
-const scriptFor = ({ balancer, observed }: Cluster, machine: string): string => {
-  const kind = balancer === 'nginx-keepalived' ? 'nginx' : 'haproxy'
-  const { proxy, keepalived } = observed?.machines[machine] ?? {
+/** The facts of the proxy, with those of the manager of the virtual IP in the middle. */
+export const balancerScript = (cluster: Cluster, machine: string): string => {
+  const kind = proxyIn(cluster)
+  const manager = managerOf(cluster)
+  const { proxy } = cluster.observed?.machines[machine] ?? {
     proxy: { unit: `${kind}.service`, config: kind === 'nginx' ? nginxConfigPath : haproxyConfigPath, socket: adminSocket },
-    keepalived: { unit: 'keepalived.service' },
   }
   return guestScript('observe/balancer-facts.sh', {
     proxy: proxy?.unit ?? kind,
-    keepalived: keepalived?.unit ?? 'keepalived',
     config: proxy?.config ?? '',
     socket: proxy?.socket ?? '',
+    manager: manager ? guestScript(manager.facts.script, manager.facts.parameters(cluster, machine)) : '',
   })
 }
 
@@ -39,53 +42,23 @@ const ofApiServers = (sight: BalancerSight, { observed }: Cluster): BalancerSigh
   return { ...sight, facts: { ...sight.facts, backends } }
 }
 
-/** keepalived starts its health check of the proxy every one or two seconds. */
-const silentS = 15
-
-/** See BalancerFacts. Scripts that an earlier version of quorate installed record neither the state nor the time of the health check. */
-const standbyOf = (values: ReadonlyMap<string, string>): string | undefined => {
-  const unit = values.get('keepalived')
-  const checkedS = Number(values.get('checked') ?? 0)
-  if (!unit) return undefined
-  if (unit !== 'active' && unit !== 'reloading') return `keepalived is ${unit}`
-  if (values.has('fault')) return 'keepalived is in the state FAULT'
-  return checkedS > silentS ? `keepalived hangs since ${checkedS} s` : 'ready'
-}
-
-const vrrpStateOf = (values: ReadonlyMap<string, string>, holds: boolean): string | undefined => {
-  const unit = values.get('keepalived')
-  if (!unit) return undefined
-  if (unit !== 'active' && unit !== 'reloading') return 'STOP'
-  if (values.has('fault')) return 'FAULT'
-  return holds ? 'MASTER' : 'BACKUP'
-}
-
 /** Parses the output of the script. */
-export const parseBalancer = (machine: string, text: string, virtualIps: readonly string[]): BalancerSight => {
+export const parseBalancer = (cluster: Cluster, machine: string, text: string, virtualIps: readonly string[]): BalancerSight => {
   const at = text.indexOf('\nstat\n')
-  const head = at === -1 ? text : text.slice(0, at)
+  const head = (at === -1 ? text : text.slice(0, at)).split('\n')
   const backends = at === -1 ? [] : backendsOf(text.slice(at + 6))
-  const values = new Map(
-    head.split('\n').map((line) => {
-      const space = line.indexOf(' ')
-      return space === -1 ? ([line, ''] as const) : ([line.slice(0, space), line.slice(space + 1).trim()] as const)
-    }),
-  )
-  const unit = values.get('unit') ?? ''
+  const lines = (tag: string): string[] => head.flatMap((line) => (line.startsWith(`${tag} `) ? [line.slice(tag.length).trim()] : []))
+  const [unit] = lines('unit')
   const running = unit === 'active'
-  const standby = standbyOf(values)
-  const configSum = values.get('config')?.split(' ')[0]
-  const addresses = values.get('ip') ?? ''
-  const holds = virtualIps.filter((one) => carries(addressesOf(addresses), one))
-  const vrrpState = virtualIps.length > 0 ? vrrpStateOf(values, holds.length > 0) : undefined
+  const configSum = lines('config')[0]?.split(' ')[0]
+  const holds = virtualIps.filter((one) => carries(addressesOf(lines('ip')[0] ?? ''), one))
   return {
     facts: {
       machine,
       running,
       ...(running ? {} : { error: unit ? `the proxy is ${unit}` : 'systemd does not answer' }),
       backends,
-      ...(standby ? { standby } : {}),
-      ...(vrrpState ? { vrrpState } : {}),
+      ...managerOf(cluster)?.facts.parse(lines, { cluster, machine, holds: holds.length > 0 }),
       ...(configSum ? { configSum } : {}),
     },
     holds,
@@ -103,9 +76,10 @@ export const observeBalancer = async (
     facts: { machine: machine.name, reachable: false, running: false, error, backends: [] },
     holds: [],
   })
+  const timeoutMs = options.timeoutMs + (managerOf(cluster)?.facts.waitsMs ?? 0)
   try {
-    const result = await machine.sh(scriptFor(cluster, machine.name), { ...options, allowFailure: true })
-    if (result.stdout.startsWith('unit ')) return ofApiServers(parseBalancer(machine.name, result.stdout, virtualIps), cluster)
+    const result = await machine.sh(balancerScript(cluster, machine.name), { ...options, timeoutMs, allowFailure: true })
+    if (result.stdout.startsWith('unit ')) return ofApiServers(parseBalancer(cluster, machine.name, result.stdout, virtualIps), cluster)
     return silent(result.stderr.trim().split('\n').at(-1) || `exit status ${result.exit}`)
   } catch (error) {
     if (options.signal?.aborted) throw options.signal.reason

@@ -1,4 +1,5 @@
 import { guestScript } from '../machine/guest-script.js'
+import { managers } from '../virtual-ip/managers.js'
 
 /** The facts to collect on a machine. */
 export interface MachineQuestions {
@@ -22,4 +23,5 @@ export const machineScript = ({ files, folders = [], exists = [], written = [], 
     present: exists.join('\n'),
     written: written.join('\n'),
     units: units.join('\n'),
+    managing: units.filter((unit) => managers.some((manager) => manager.units.includes(unit))).join(' '),
   })

@@ -8,9 +8,11 @@ import type { Fleet } from '../machine/fleet.js'
 import { type Cluster, controlPlanes, entryAddresses, etcdMachines, hasVirtualIp, nodes } from '../model/cluster.js'
 import { withLogins } from '../model/condition.js'
 import type { Observed } from '../model/observed.js'
+import { proxyIn } from '../model/proxy.js'
 import { metallbNamespace } from '../render/addons/metallb.js'
 import { proxyPlace } from '../render/endpoint.js'
 import { probeNamespace } from '../render/probe.js'
+import { managerOf } from '../virtual-ip/managers.js'
 import { unreadyAddons } from './addons.js'
 import { observeApiServers, observeEndpoint } from './api-facts.js'
 import { blockedWrites, deadExtensions, deletedObjects, missingPermissions } from './api-work.js'
@@ -84,8 +86,8 @@ const unitsOf = (cluster: Cluster): string[] => [
   'containerd.service',
   'kubelet.service',
   'etcd.service',
-  cluster.balancer === 'nginx-keepalived' ? 'nginx.service' : 'haproxy.service',
-  'keepalived.service',
+  `${proxyIn(cluster)}.service`,
+  ...(managerOf(cluster)?.units ?? []),
 ]
 
 /** Queries the first API server that responds. Related requests go to the same server. */

@@ -2,15 +2,17 @@ import { parse } from 'yaml'
 import { reasonOf } from '../base/reason.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
-import { type Cluster, hasEtcdPod, hasVirtualIp, type MachineSpec } from '../model/cluster.js'
+import { type Cluster, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
 import { caPath, kubeletKubeconfig, pkiDir } from '../model/managed-file.js'
 import { hasKubeProxy } from '../model/node.js'
+import { proxyIn } from '../model/proxy.js'
 import { pauseImage } from '../render/containerd.js'
 import { proxyPlace } from '../render/endpoint.js'
 import { etcdConfigPath } from '../render/etcd.js'
 import { networkUnit } from '../render/routes.js'
 import { sysctlPath } from '../render/sysctl.js'
 import { kubeletConfigPath } from '../render/worker-kubelet.js'
+import { managerOf } from '../virtual-ip/managers.js'
 import type { StartupFacts } from './live.js'
 
 const isNode = ({ roles }: MachineSpec): boolean => roles.includes('control-plane') || roles.includes('worker')
@@ -44,18 +46,15 @@ const controlPlaneFiles = [
 
 const scriptOf = (cluster: Cluster, machine: MachineSpec): string => {
   const hasEtcdUnit = machine.roles.includes('etcd') && !hasEtcdPod(machine)
-  const proxy = proxyPlace(cluster, machine) ? [cluster.balancer === 'nginx-keepalived' ? 'nginx' : 'haproxy'] : []
-  const enabled = [
-    ...(isNode(machine) ? ['kubelet'] : []),
-    ...(hasEtcdUnit ? ['etcd'] : []),
-    ...proxy,
-    ...(proxy.length > 0 && hasVirtualIp(cluster) ? ['keepalived'] : []),
-  ]
+  const proxy = proxyPlace(cluster, machine) ? [proxyIn(cluster)] : []
+  const manager = proxy.length > 0 ? managerOf(cluster) : undefined
+  const enabled = [...(isNode(machine) ? ['kubelet'] : []), ...(hasEtcdUnit ? ['etcd'] : []), ...proxy]
   const files = [
     sysctlPath,
     ...(isNode(machine) ? nodeFiles(machine) : []),
     ...(machine.roles.includes('control-plane') ? controlPlaneFiles : []),
     ...(hasEtcdUnit ? ['/usr/local/bin/etcd', etcdConfigPath] : []),
+    ...(manager?.facts.startup.files ?? []),
   ]
   const folders = [
     ...(machine.roles.includes('etcd') ? etcdFolders : []),
@@ -67,7 +66,8 @@ const scriptOf = (cluster: Cluster, machine: MachineSpec): string => {
     guestScript('observe/startup-disks.sh', { folders: folders.join(' ') }),
     isNode(machine) ? guestScript('observe/startup-kubelet.sh', {}, 'observe/kubelet-flags.sh') : '',
     guestScript('observe/startup.sh', {
-      enabled: enabled.map((name) => `${name}.service`).join(' '),
+      enabled: [...enabled.map((name) => `${name}.service`), ...(manager?.units ?? [])].join(' '),
+      validator: manager?.facts.startup.validator ?? '',
       wanted: [networkUnit, ...(isNode(machine) ? ['containerd.service'] : [])].join(' '),
       files: files.join(' '),
       readers: [...staticPodsOf(machine).map(manifestOf), ...(hasEtcdUnit ? [etcdConfigPath] : [])].join(' '),

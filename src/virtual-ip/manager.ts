@@ -1,6 +1,9 @@
+import type { Checks } from './checks.js'
 import type { Traffic } from './connections.js'
+import type { Facts } from './facts.js'
 import type { ManagerFiles } from './files.js'
 import type { Packages } from './packages.js'
+import type { Rules } from './rules.js'
 
 /**
  * What moves the virtual IP between the balancers, as data and pure functions. Other folders call `managerOf`, and never ask which manager
@@ -15,6 +18,9 @@ export interface VirtualIpManager {
   units: readonly string[]
   /** How many of this number of balancers must work, so that one of them has the address. */
   needed: (balancerCount: number) => number
+  rules: Rules
+  facts: Facts
+  checks: Checks
   packages: Packages
   traffic: Traffic
   files: ManagerFiles

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { type InitOptions, initText } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import { toYaml } from '../../src/config/to-yaml.js'
-import { type BalancerKind, balancerKinds, type Cluster, timingNames } from '../../src/model/cluster.js'
+import { type BalancerKind, balancerKinds, type Cluster, hasVirtualIp, timingNames } from '../../src/model/cluster.js'
 
 const options: fc.Arbitrary<InitOptions> = fc.record({
   name: fc.stringMatching(/^[a-z][a-z0-9-]{0,20}[a-z0-9]$/),
@@ -13,13 +13,20 @@ const options: fc.Arbitrary<InitOptions> = fc.record({
   zones: fc.integer({ min: 0, max: 5 }),
 })
 
+const hasEnough = ({ balancers, controlPlanes }: InitOptions, balancer: BalancerKind): boolean =>
+  balancer !== 'haproxy-pacemaker' || (balancers || controlPlanes) >= 3
+
 /** Problems that follow from the options themselves, and that loading the file must report. */
 const expected = ({ controlPlanes, workers, balancers, zones }: InitOptions, balancer: BalancerKind): Set<string> => {
-  const shared = balancer.endsWith('-keepalived')
+  const shared = hasVirtualIp({ balancer })
+  const voters = balancer === 'haproxy-pacemaker' ? balancers : 0
+  const inOneZone = Math.ceil(voters / Math.min(zones, voters))
   const used = Math.min(zones, Math.max(shared ? balancers : 0, controlPlanes, workers))
   return new Set([
     ...(controlPlanes === 1 ? ['Q1305'] : []),
     ...(shared && balancers === 1 ? ['Q1402'] : []),
+    ...(voters > 0 && voters % 2 === 0 ? ['Q1672'] : []),
+    ...(voters > 0 && zones > 1 && voters - inOneZone <= voters / 2 ? ['Q1673'] : []),
     ...(balancer === 'node-local' && controlPlanes > 1 ? ['Q1206'] : []),
     ...(used === 1 && controlPlanes + workers + (shared ? balancers : 0) > 1 ? ['Q1504'] : []),
     ...(used >= 2 && Math.min(zones, controlPlanes) === 2 ? ['Q1502'] : []),
@@ -30,10 +37,11 @@ describe('files that quorate writes', () => {
   it('have only the problems that follow from their options', () => {
     fc.assert(
       fc.property(options, fc.constantFrom(...balancerKinds), (wish, balancer) => {
+        fc.pre(hasEnough(wish, balancer))
         const { cluster, problems } = loadCluster(initText(wish, balancer), 'x.yaml')
         expect(problems.filter((p) => p.severity === 'error')).toEqual([])
         expect(new Set(problems.map((p) => p.code))).toEqual(expected(wish, balancer))
-        const shared = balancer.endsWith('-keepalived') ? wish.balancers : 0
+        const shared = hasVirtualIp({ balancer }) ? wish.balancers : 0
         expect(cluster?.machines).toHaveLength(wish.controlPlanes + wish.workers + shared)
       }),
       { numRuns: 60 },
@@ -54,6 +62,7 @@ describe('files that quorate writes', () => {
     )
     fc.assert(
       fc.property(options, fc.constantFrom(...balancerKinds), timing, more, fc.boolean(), (wish, balancer, name, extra, moves) => {
+        fc.pre(hasEnough(wish, balancer))
         const { cluster } = loadCluster(initText(wish, balancer), 'x.yaml')
         if (!cluster) throw new Error('does not load')
         const { virtualRouterId = cluster.virtualRouterId } = extra

@@ -76,7 +76,7 @@ describe.runIf(mayMount())('before a reboot', () => {
   })
 
   it('finds a missing key that a manifest names', () => {
-    const script = guestScript('observe/startup.sh', { enabled: '', wanted: '', files: '', readers: '/etc/pod.yaml' })
+    const script = guestScript('observe/startup.sh', { enabled: '', wanted: '', validator: '', files: '', readers: '/etc/pod.yaml' })
     const first = `p=/etc/kubernetes/pki; mkdir -p $p; echo x > $p/a.crt
 printf '%s\\n' "- --cert=$p/a.crt" "- --key=$p/a.key" "# - --old=$p/b.key" > /etc/pod.yaml`
     expect(findings(script, first)).toBe('boot /etc/kubernetes/pki/a.key is missing or empty')

@@ -1,8 +1,7 @@
 import { expect, it } from 'vitest'
 import { timings } from '../../src/config/timing.js'
-import { guestScript } from '../../src/machine/guest-script.js'
 import { libexec } from '../../src/model/managed-file.js'
-import { parseBalancer } from '../../src/observe/balancer-facts.js'
+import { balancerScript, parseBalancer } from '../../src/observe/balancer-facts.js'
 import { guestFile } from '../../src/package.js'
 import { keepalivedConfigPath, renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
 import { proxyHealthCheck } from '../../src/virtual-ip/proxy-check.js'
@@ -14,12 +13,7 @@ const { root } = await findPrograms()
 const isPossible = mayUnshare() && hasProgram(root, '/usr/sbin/keepalived')
 if (!isPossible) console.warn('SKIPPED: keepalived needs root on Linux and the bundle')
 
-const facts = guestScript('observe/balancer-facts.sh', {
-  proxy: 'haproxy.service',
-  keepalived: 'keepalived.service',
-  config: '/etc/haproxy/haproxy.cfg',
-  socket: '/run/none',
-})
+const facts = balancerScript(stacked(), 'lb-2')
 const haproxy = 'haproxy -D -p /run/haproxy.pid -f /etc/haproxy/haproxy.cfg'
 /** Prints the facts of a standby that works, with another virtual IP, without its proxy, with it again, and with a frozen keepalived. */
 const life = `
@@ -46,7 +40,7 @@ it.skipIf(!isPossible)(
       [`${libexec}/vrrp-state`]: guestFile('virtual-ip/keepalived/vrrp-state.sh'),
     }
     const { output } = await runInside(root, files, ['sh', '-c', life], { address: '10.99.0.12', timeoutMs: 55_000 })
-    const seen = output.split(/^(?=unit )/m).map((text) => parseBalancer('lb-2', text, []).facts)
+    const seen = output.split(/^(?=unit )/m).map((text) => parseBalancer(stacked(), 'lb-2', text, []).facts)
     expect(seen.map((one) => one.standby)).toEqual([
       'ready',
       'ready',

@@ -45,6 +45,8 @@ const judge = (cluster: Cluster, machine: MachineSpec, seen: Observed, leader: s
       const down = [...new Set(balancer.backends.filter((one) => one.status.startsWith('DOWN')).map((one) => one.server))]
       if (down.length > 0) say('warn', down.length > 2 ? `sees ${down.length} servers down` : `sees ${down.join(', ')} down`)
     }
+    if (balancer?.vote?.quorate === false) say('bad', 'not in the quorum')
+    else if (balancer?.running && (balancer.standby ?? 'ready') !== 'ready') say('warn', 'cannot take over')
     if (seen.virtualIpHolders.includes(machine.name)) say('good', 'has the virtual IP')
   }
   if (machine.roles.includes('etcd')) judgeMember(machine, seen, leader, say)

@@ -1,4 +1,6 @@
 import { balancers, type Cluster, hasOnlyName, type MachineSpec } from '../../model/cluster.js'
+import { proxyIn } from '../../model/proxy.js'
+import { managerOf } from '../../virtual-ip/managers.js'
 import type { Glyphs } from '../glyphs.js'
 import { cutTo, type Palette, padTo, widthOf } from '../style.js'
 import type { Level, Mark, Marks } from './marks.js'
@@ -146,14 +148,12 @@ const fork = (from: number, to: readonly number[], pen: Pen): string => {
   return text
 }
 
-const entryText = (cluster: Cluster): string =>
-  ({
-    'haproxy-keepalived': 'virtual IP, haproxy + keepalived',
-    'haproxy-pacemaker': 'virtual IP, haproxy + Pacemaker',
-    'nginx-keepalived': 'virtual IP, nginx + keepalived',
-    'node-local': cluster.hosted ? `a proxy on every node, API servers in ${cluster.hosted.host.name}` : 'a proxy of its own on every node',
-    external: 'a balancer of yours',
-  })[cluster.balancer]
+const entryText = (cluster: Cluster): string => {
+  const manager = managerOf(cluster)
+  if (manager) return `virtual IP, ${proxyIn(cluster)} + ${manager.title}`
+  if (cluster.balancer === 'external') return 'a balancer of yours'
+  return cluster.hosted ? `a proxy on every node, API servers in ${cluster.hosted.host.name}` : 'a proxy of its own on every node'
+}
 
 /**
  * Draws the cluster: the endpoint on top, zones as columns, and in each zone balancers, control planes, etcd and workers at the same

@@ -1,14 +1,19 @@
 import { balancers, controlPlanes, hasVirtualIp } from '../../model/cluster.js'
+import { managerOf, neededBalancers } from '../../virtual-ip/managers.js'
 import { doubtful, type Finding, wrong } from '../finding.js'
 import { machinePath, type Rule } from './rule.js'
 
-/** VRRP priorities start at 250 and decrease by 20. The minimum is 1. */
-const mostBalancers = 13
-
 export const someBalancer: Rule = ({ cluster, wire }): Finding[] => {
-  if (!hasVirtualIp(cluster) || wire.spec.controlPlane?.hosted) return []
+  const manager = managerOf(cluster)
+  if (!manager || wire.spec.controlPlane?.hosted) return []
+  const { fewestBalancers: fewest, mostBalancers } = manager.rules
   const all = balancers(cluster)
   const [only] = all
+  if (fewest > 1 && all.length < fewest) {
+    return [
+      wrong('too-few-balancers', ['spec', 'balancer'], { kind: cluster.balancer, count: all.length, fewest, missing: fewest - all.length }),
+    ]
+  }
   if (!only)
     return [{ ...wrong('no-balancer', ['spec', wire.spec.balancer ? 'balancer' : 'machines'], { kind: cluster.balancer }), atKey: true }]
   const path = machinePath(cluster.machines.indexOf(only), 'roles')
@@ -19,6 +24,23 @@ export const someBalancer: Rule = ({ cluster, wire }): Finding[] => {
   const extra = all[mostBalancers] ?? only
   return [wrong('too-many-balancers', machinePath(cluster.machines.indexOf(extra), 'roles'), { count: all.length, most: mostBalancers })]
 }
+
+/** Only a warning: a balancer is replaced by adding one and removing another. */
+export const oddBalancers: Rule = ({ cluster }) => {
+  const all = balancers(cluster)
+  const [count, last, rules] = [all.length, all.at(-1), managerOf(cluster)?.rules]
+  if (!rules || !last || count <= rules.fewestBalancers || count > rules.mostBalancers) return []
+  const needed = neededBalancers(cluster, count)
+  if (needed === neededBalancers(cluster, count - 1)) return []
+  const data = { count, needed, survives: count - needed, odd: count - 1 }
+  return [doubtful('even-balancers', machinePath(cluster.machines.indexOf(last), 'roles'), data)]
+}
+
+export const balancerAddresses: Rule = ({ cluster }) =>
+  (managerOf(cluster)?.rules.unusableAddresses(balancers(cluster)) ?? []).map(({ machine, problem }) => ({
+    problem,
+    path: machinePath(cluster.machines.indexOf(machine), 'address'),
+  }))
 
 export const balancerHasUse: Rule = ({ cluster, wire }) =>
   hasVirtualIp(cluster) || wire.spec.controlPlane?.hosted

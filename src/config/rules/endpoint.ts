@@ -1,5 +1,6 @@
 import { parseAddress, parseCidr, within } from '../../base/ipv4.js'
 import { type Cluster, controlPlanes, entriesOf, hasVirtualIp, type MachineSpec, nodeLocalAddress, sameEntry } from '../../model/cluster.js'
+import { usesRouterIds } from '../../virtual-ip/managers.js'
 import { doubtful, type FieldPath, type Finding, pathText, wrong } from '../finding.js'
 import { addressFault, derivedHint, unusable } from './addresses.js'
 import type { Rule } from './rule.js'
@@ -73,7 +74,7 @@ export const entriesDiffer: Rule = ({ cluster }) => {
     const before = entries.slice(0, i)
     if (before.some((other) => sameEntry(one, other))) return found('is listed twice', 'remove it from spec.endpoint.also')
     const twin = before.find((other) => other.virtualRouterId === one.virtualRouterId && other.address !== one.address)
-    if (!twin || !hasVirtualIp(cluster)) return []
+    if (!twin || !usesRouterIds(cluster)) return []
     return found(
       `has the VRRP router ID ${one.virtualRouterId} of ${twin.address}`,
       'set its virtualRouterId to a free number from 1 to 255',

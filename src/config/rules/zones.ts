@@ -8,6 +8,8 @@ import {
   quorumOf,
   workers,
 } from '../../model/cluster.js'
+import type { ProblemName } from '../../model/problem-codes.js'
+import { managerOf } from '../../virtual-ip/managers.js'
 import { doubtful, type Finding } from '../finding.js'
 import { listed, machinePath, type Rule } from './rule.js'
 
@@ -66,34 +68,34 @@ export const kindsSpread: Rule = ({ cluster }) => {
   })
 }
 
-/** One zone has the majority of votes, although other zones have members. */
+/** Zones without which the voters have no quorum, although other zones have voters. */
+const decisiveZones = (cluster: Cluster, voters: readonly MachineSpec[], quorum: number, name: ProblemName, what: string): Finding[] => {
+  const zones = zonesOf(voters)
+  const all = zonesOf(cluster.machines)
+  return zones.flatMap((zone): Finding[] => {
+    const inside = voters.filter((m) => m.zone === zone)
+    const left = voters.length - inside.length
+    const last = inside.at(-1)
+    if (!last || zones.length < 2 || left >= quorum) return []
+    const others = all.filter((one) => one !== zone)
+    const how =
+      all.length > 2
+        ? `move ${last.name} to another zone: ${listed(others, 'or')}`
+        : `spread the ${what} across three zones; with two, one of them always has the majority`
+    return [doubtful(name, zonePath(cluster, last), { count: inside.length, all: voters.length, zone, left, quorum, how })]
+  })
+}
+
 export const membersSpread: Rule = ({ cluster }) => {
   const members = cluster.etcd.external ? [] : etcdMachines(cluster)
   if (members.length < 3 || (members.length % 2 === 0 && !cluster.etcd.allowEvenMembers)) return []
-  const zones = zonesOf(members)
-  const all = zonesOf(cluster.machines)
-  const quorum = quorumOf(members.length)
-  return zones.flatMap((zone): Finding[] => {
-    const inside = members.filter((m) => m.zone === zone)
-    const left = members.length - inside.length
-    const last = inside.at(-1)
-    if (!last || zones.length < 2 || left >= quorum) return []
-    const how =
-      all.length > 2
-        ? `move ${last.name} to another zone: ${listed(
-            all.filter((one) => one !== zone),
-            'or',
-          )}`
-        : 'spread the members across three zones; with two, one of them always has the majority'
-    return [
-      doubtful('etcd-majority-in-one-zone', zonePath(cluster, last), {
-        count: inside.length,
-        all: members.length,
-        zone,
-        left,
-        quorum,
-        how,
-      }),
-    ]
-  })
+  return decisiveZones(cluster, members, quorumOf(members.length), 'etcd-majority-in-one-zone', 'members')
+}
+
+/** If the balancers are the etcd members, `membersSpread` reports them. */
+export const balancersSpread: Rule = ({ cluster }) => {
+  const [manager, all] = [managerOf(cluster), balancers(cluster)]
+  const areMembers = cluster.machines.every(({ roles }) => roles.includes('balancer') === roles.includes('etcd'))
+  if (!manager || all.length < manager.rules.fewestBalancers || areMembers) return []
+  return decisiveZones(cluster, all, manager.needed(all.length), 'balancer-majority-in-one-zone', 'balancers')
 }

@@ -239,33 +239,38 @@ that a file was edited by hand, or that an apply stopped halfway. The message na
   ),
   'virtual-ip-unassigned': entry(
     'Virtual IP not assigned',
-    'quorate ssh {machine} -- journalctl -u keepalived -n 50',
-    `No balancer holds the virtual IP, so clients cannot reach the API. keepalived releases the address if the
-local load balancer does not answer (state FAULT). After a failure it takes a moment to move.
+    'quorate ssh {machine} -- journalctl {units} -n 50',
+    `No balancer holds the virtual IP, so clients cannot reach the API. A balancer releases the address if its local load
+balancer does not answer and, with Pacemaker, if it does not see a majority of the balancers. After a failure it takes
+a moment to move.
 
 To investigate:
-  quorate ssh NAME -- systemctl status keepalived haproxy
+  quorate check -o wide
   quorate ssh NAME -- ip addr`,
   ),
   'balancer-cannot-take-over': entry(
     'Balancer cannot take over the virtual IP',
-    'quorate ssh {machine} -- systemctl restart keepalived',
-    `If the holder of the virtual IP fails, this balancer does not take over, and clients cannot reach the API. In the
-state FAULT, the local load balancer does not respond to keepalived, or the network interface is down. A keepalived
-that hangs has stopped to check the load balancer.
+    'quorate ssh {machine} -- {repair}',
+    `If the holder of the virtual IP fails, this balancer does not take over, and clients cannot reach the API.
 
-To investigate:
+keepalived: in the state FAULT, the local load balancer does not respond, or the network interface is down. A
+keepalived that hangs has stopped to check the load balancer.
   quorate ssh NAME -- systemctl status keepalived haproxy
-  quorate ssh NAME -- journalctl -u keepalived -n 50`,
+  quorate ssh NAME -- journalctl -u keepalived -n 50
+
+Pacemaker: a balancer needs all its daemons, a quorum, a haproxy that answers, and no standby, maintenance or ban.
+  quorate ssh NAME -- crm_mon -1 --include=bans,failcounts
+  quorate ssh NAME -- journalctl -u corosync -u pacemaker -n 50`,
   ),
   'virtual-ip-duplicated': entry(
     'Virtual IP on several machines',
-    'quorate ssh {machine} -- journalctl -u keepalived -n 50',
+    'quorate ssh {machine} -- journalctl {units} -n 50',
     `More than one machine has the virtual IP. Clients reach one of them at random, and connections break when that
 changes.
 
-Typical causes: the balancers do not receive each other's VRRP messages (IP protocol 112), their router ID,
-version or advertisement interval differs, or keepalived was killed and left the address behind.
+Typical causes with keepalived: the balancers do not receive each other's VRRP messages (IP protocol 112), their router
+ID, version or advertisement interval differs, or keepalived was killed and left the address behind. With Pacemaker:
+the previous holder was frozen and has just continued, or the address was added by hand.
 
 To investigate:
   quorate ssh NAME -- ip addr

@@ -17,7 +17,7 @@ To move a machine to another host, use quorate machine replace NAME --address AD
     message: 'without {machine}, the cluster lacks a working {part}, because this does not serve: {down}; nothing was changed',
     remedy: 'see why with quorate check, and repair that first',
     explain: `A machine is stopped only while others provide its roles: a majority of the etcd members, another API server, another
-load balancer, another worker. Other failures do not prevent a reboot.`,
+load balancer (with Pacemaker, a majority of them), another worker. Other failures do not prevent a reboot.`,
     exit: 1,
   },
   'worker-left-out': {

@@ -8,6 +8,7 @@ import {
   quorumOf,
   workers,
 } from '../../model/cluster.js'
+import { decidesByMajority, neededBalancers } from '../../virtual-ip/managers.js'
 import { type Baseline, impairedOf } from './baseline.js'
 
 /** Something that several machines provide together. */
@@ -16,9 +17,11 @@ export interface ClusterFunction {
   name: string
   providers: (cluster: Cluster) => MachineSpec[]
   /** How many of them must serve. */
-  least: (providers: number) => number
+  least: (providers: number, cluster: Cluster) => number
   /** The claims that blame a provider which does not serve. */
   claims: readonly string[]
+  /** Those of them whose blame means that the others do not need the provider either. Default: all. */
+  idleBy?: (cluster: Cluster) => readonly string[] | undefined
 }
 
 export const functions: readonly ClusterFunction[] = [
@@ -27,8 +30,10 @@ export const functions: readonly ClusterFunction[] = [
   {
     name: 'balancer',
     providers: (cluster) => (hasVirtualIp(cluster) ? balancers(cluster) : []),
-    least: () => 1,
-    claims: ['balancer/running', 'virtual-ip/standby'],
+    least: (providers, cluster) => neededBalancers(cluster, providers),
+    claims: ['balancer/running', 'virtual-ip/standby', 'virtual-ip/quorum', 'virtual-ip/members'],
+    // A balancer that cannot take over still votes.
+    idleBy: (cluster) => (decidesByMajority(cluster) ? ['virtual-ip/quorum'] : undefined),
   },
   { name: 'worker', providers: workers, least: () => 1, claims: ['nodes/ready'] },
 ]
@@ -45,9 +50,11 @@ export const lostWithout = (baseline: Baseline, machine: string, back: readonly 
     if (!providers.includes(machine)) return []
     const impaired = impairedOf(baseline, provided.claims)
     const others = providers.filter((name) => name !== machine)
-    if (others.length < provided.least(providers.length)) return [{ ...provided, down: [] }]
+    const least = provided.least(providers.length, baseline.cluster)
+    if (others.length < least) return [{ ...provided, down: [] }]
     // A machine that does not serve has nothing to lose.
-    if (impaired.includes(machine)) return []
-    const down = others.filter((name) => impaired.includes(name) && !back.includes(name))
-    return others.length - down.length < provided.least(providers.length) ? [{ ...provided, down }] : []
+    if (impairedOf(baseline, provided.idleBy?.(baseline.cluster) ?? provided.claims).includes(machine)) return []
+    // An impaired machine may be stopped before any other is back.
+    const down = others.filter((name) => impaired.includes(name) && (impaired.includes(machine) || !back.includes(name)))
+    return others.length - down.length < least ? [{ ...provided, down }] : []
   })

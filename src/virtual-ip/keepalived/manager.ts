@@ -1,6 +1,8 @@
 import type { VirtualIpManager } from '../manager.js'
+import { facts } from './facts.js'
 import { files } from './files.js'
 import { packages } from './packages.js'
+import { rules } from './rules.js'
 
 /** Each balancer takes the address if it hears no other that has it. So one suffices, and a partition leads to several holders. */
 export const keepalived: VirtualIpManager = {
@@ -8,6 +10,9 @@ export const keepalived: VirtualIpManager = {
   title: 'keepalived',
   units: ['keepalived.service'],
   needed: () => 1,
+  rules,
+  facts,
+  checks: { repair: 'systemctl restart keepalived' },
   packages,
   traffic: 'vrrp',
   files,

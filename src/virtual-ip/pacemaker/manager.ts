@@ -1,7 +1,9 @@
 import { quorumOf } from '../../model/cluster.js'
 import type { VirtualIpManager } from '../manager.js'
+import { facts } from './facts.js'
 import { files } from './files.js'
 import { packages } from './packages.js'
+import { rules } from './rules.js'
 
 /** A majority of the balancers decides which one has the address. Without a majority, none has it. */
 export const pacemaker: VirtualIpManager = {
@@ -9,6 +11,9 @@ export const pacemaker: VirtualIpManager = {
   title: 'Pacemaker',
   units: ['corosync.service', 'pacemaker.service'],
   needed: quorumOf,
+  rules,
+  facts,
+  checks: { repair: 'crm_mon -1 --include=bans,failcounts' },
   packages,
   traffic: '5405/udp',
   files,

@@ -6,7 +6,7 @@ export const balancerCodes = {
     title: 'No balancer',
     message: 'the balancer {kind} needs machines with the role balancer, and there are none',
     remedy: 'add balancer to the roles of the control planes, or add two machines with the role balancer',
-    explain: `The load balancer and keepalived run on machines with the role balancer. The smallest cluster without a single
+    explain: `The load balancer, and keepalived or Pacemaker, run on machines with the role balancer. The smallest cluster without a single
 point of failure has three machines with all roles. Separate balancers keep client traffic away from the
 control planes.`,
     exit: 2,
@@ -30,8 +30,42 @@ point of failure.`,
     title: 'Too many balancers',
     message: '{count} balancers share one virtual IP; at most {most} are supported',
     remedy: 'remove the role balancer from some machines; three are enough',
-    explain: `Each balancer has its own VRRP priority, in steps of 20, so that only one standby takes over the virtual IP.
-Equal priorities could give two machines the same address.`,
+    explain: `With keepalived, each balancer has its own VRRP priority, in steps of 20, so that only one standby takes over the
+virtual IP. Equal priorities could give two machines the same address. With Pacemaker, every member exchanges messages
+with all others, and each further one makes a takeover slower.`,
+    exit: 2,
+  },
+  'too-few-balancers': {
+    title: 'Too few balancers for a majority',
+    message:
+      'the balancer {kind} needs {fewest} or more machines with the role balancer, and the file has {count}: with fewer, no majority is left when one fails',
+    remedy: 'add the role balancer to {missing} more, such as control planes, or set spec.balancer to haproxy-keepalived',
+    explain: `Pacemaker gives the virtual IP only to a balancer that sees more than half of all balancers. The majority of two is two,
+so the failure of either would take the address away from both. Three balancers survive the loss of one.`,
+    exit: 2,
+  },
+  'even-balancers': {
+    title: 'Even number of balancers',
+    message: '{count} balancers survive the loss of {survives}, the same as {odd}: the majority of {count} is {needed}',
+    remedy: 'remove the role balancer from one machine, or add it to one more',
+    explain: `With Pacemaker, the virtual IP needs more than half of the balancers. If the network splits an even number into two
+halves, neither has the address.`,
+    exit: 2,
+  },
+  'balancer-majority-in-one-zone': {
+    title: 'Virtual IP depends on one zone',
+    message: '{count} of {all} balancers are in zone {zone}: if it fails, {left} remain and {quorum} are needed',
+    remedy: '{how}',
+    explain: `With Pacemaker, the virtual IP needs more than half of the balancers. With two zones, one of them always has at least
+half. Use three zones with at least one balancer each.`,
+    exit: 2,
+  },
+  'balancer-node-id-unusable': {
+    title: 'Address of a balancer gives no usable node ID',
+    message: 'the address {address} gives {name} the node ID {id}, {why}',
+    remedy: 'give {name} an address that ends in two other numbers',
+    explain: `Corosync identifies each balancer by a number from 1 to 65535. quorate takes it from the last two numbers of the address,
+so that it stays the same when other balancers join or leave.`,
     exit: 2,
   },
   'role-in-one-zone': {

@@ -14,7 +14,7 @@ together with that machine, no matter how many API servers run. Use a free addre
     title: 'Virtual IP outside the machine subnet',
     message: 'the endpoint {address} is outside {subnet}{derived}',
     remedy: 'choose a free address in {subnet}',
-    explain: `keepalived moves the virtual IP by ARP, which works only within one subnet.`,
+    explain: `The balancers move the virtual IP by ARP, which works only within one subnet.`,
     exit: 2,
   },
   'endpoint-inside-cluster-subnet': {

@@ -1,0 +1,9 @@
+import type { Rules } from '../rules.js'
+
+export const rules: Rules = {
+  fewestBalancers: 1,
+  // VRRP priorities start at 250 and decrease by 20. The minimum is 1.
+  mostBalancers: 13,
+  usesRouterIds: true,
+  unusableAddresses: () => [],
+}

@@ -1,0 +1,21 @@
+import { parseAddress } from '../../base/ipv4.js'
+import { problem } from '../../model/problem.js'
+import type { Rules } from '../rules.js'
+import { nodeIdOf } from './corosync.js'
+
+export const rules: Rules = {
+  fewestBalancers: 3,
+  mostBalancers: 16,
+  usesRouterIds: false,
+  unusableAddresses: (balancers) => {
+    // Other rules report addresses that are invalid or the same.
+    const valid = balancers.filter(({ address }) => parseAddress(address) !== undefined)
+    return valid.flatMap((machine, i) => {
+      const id = nodeIdOf(machine.address)
+      const twin = valid.slice(0, i).find((other) => nodeIdOf(other.address) === id && other.address !== machine.address)
+      if (!twin && id !== 0) return []
+      const why = twin ? `which ${twin.name} has too` : 'which Corosync reserves'
+      return [{ machine, problem: problem('balancer-node-id-unusable', { name: machine.name, address: machine.address, id, why }) }]
+    })
+  },
+}

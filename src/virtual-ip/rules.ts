@@ -1,0 +1,12 @@
+import type { MachineSpec } from '../model/cluster.js'
+import type { Problem } from '../model/problem.js'
+
+/** What a manager requires of a cluster file. */
+export interface Rules {
+  fewestBalancers: number
+  mostBalancers: number
+  /** Whether `virtualRouterId` has an effect. */
+  usesRouterIds: boolean
+  /** The balancers whose address the manager cannot use. */
+  unusableAddresses: (balancers: readonly MachineSpec[]) => { machine: MachineSpec; problem: Problem }[]
+}
