@@ -34,6 +34,7 @@ const table: [string, string, string, string, boolean, boolean][] = [
   ['metallb', 'stacked', 'haproxy-keepalived', '', true, true],
   ['nginx', 'stacked', 'nginx-keepalived', '', true, true],
   ['node-local', 'stacked', 'node-local', 'Q1206', false, false],
+  ['pacemaker', 'stacked', 'haproxy-pacemaker', '', true, true],
   ['production', 'stacked', 'haproxy-keepalived', '', true, true],
   ['separate-etcd', 'external-etcd', 'haproxy-keepalived', '', true, true],
   ['single', 'stacked', 'haproxy-keepalived', 'Q1305', false, false],
