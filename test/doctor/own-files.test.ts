@@ -5,6 +5,8 @@ import { afterAll, expect, it } from 'vitest'
 import { loadClusterFile } from '../../src/config/load.js'
 import { timingOf } from '../../src/config/timing.js'
 import { machineFiles } from '../../src/render/machine-files.js'
+import { renderCib } from '../../src/virtual-ip/pacemaker/cib.js'
+import { renderCorosync } from '../../src/virtual-ip/pacemaker/corosync.js'
 import { diagnose } from './samples.js'
 
 const examples = join(import.meta.dirname, '../../examples')
@@ -38,4 +40,17 @@ it.each(readdirSync(examples).filter((name) => name.endsWith('.yaml')))('the fil
     expect(errors.filter(({ rule }) => !expected.includes(rule)).slice(0, 2), timing).toEqual([])
     expect([...new Set(errors.map(({ rule }) => rule))].sort()).toEqual(expected)
   }
+})
+
+it('the configuration of Corosync and Pacemaker has no finding, unless the address loses its check', async () => {
+  const { cluster } = await loadClusterFile(join(examples, 'three-machines.yaml'))
+  const timing = timingOf(cluster)
+  const cib = renderCib(cluster, timing)
+  const withCib = (text: string) =>
+    diagnose([
+      { path: 'corosync.conf', text: renderCorosync(cluster, timing) },
+      { path: 'cib.xml', text },
+    ])
+  expect(withCib(cib)).toMatchObject({ findings: [], unexamined: [] })
+  expect(withCib(cib.replace(/<constraints>.*<\/constraints>/s, '')).findings).toMatchObject([{ rule: 'pacemaker/proxy-not-tracked' }])
 })

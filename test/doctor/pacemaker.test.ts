@@ -87,6 +87,11 @@ it('compares the lists of nodes, and examines only the newest CIB', () => {
   expect(found(hosts)).toEqual(['warning pacemaker/quorum-ignored b:6', 'warning corosync/nodes-differ b:11'])
 })
 
+it('examines the address beside a proxy for the API, whatever else the cluster runs', () => {
+  const proxy = { path: 'haproxy.cfg', text: 'listen kube-apiserver\n bind *:6443\n server a 192.0.2.21:6443\n' }
+  expect(found([cib(...ignores, 'type="haproxy"', 'type="mysql"'), proxy])).toContain('warning pacemaker/quorum-ignored 6')
+})
+
 it('has a case for every rule', () => {
   const covered = Object.values(cases).flatMap(([, , ...expected]) => expected.map((one) => one.split(' ')[1]))
   const own = rules.map(({ id }) => id).filter((id) => /^(corosync|pacemaker)/.test(id))

@@ -1,4 +1,4 @@
-import { nameOfKubernetes } from '../keepalived/balancers.js'
+import { nameOfKubernetes, proxiesOn } from '../keepalived/balancers.js'
 import type { Parsed, Site } from '../program.js'
 import { apiProxiesIn } from '../proxy/api-proxies.js'
 import { below, type Cib, cibReader, descendants, isFalse, propertyOf, type Resource, scoreOf, type Tag } from './cib.js'
@@ -16,14 +16,15 @@ const isPing = ({ tag }: Resource): boolean => /^(pingd?|ethmonitor)$/.test(tag.
 /** It says nothing about whether connections to an address are served. */
 export const isAuxiliary = (one: Resource): boolean => one.address !== undefined || isFenceDevice(one) || isPing(one)
 
-/** Most files do not say what an address is for. It counts as the API's unless the cluster runs other services. */
-const apiAddressesOf = (site: Site, { resources }: Cib): Resource[] => {
+/** Most files do not say what an address is for. It counts as the API's beside a proxy for the API, or if the cluster runs no other services. */
+const apiAddressesOf = (site: Site, { file, config: { resources } }: Parsed<Cib>): Resource[] => {
   const all = resources.filter(({ address }) => address)
   const endpoint = site.survey.endpoint?.address
   if (endpoint !== undefined) return all.filter(({ address }) => address === endpoint)
   const bound = apiProxiesIn(site).flatMap(({ proxy }) => proxy.listeners.map(({ address }) => address))
-  const named = all.filter(({ id, address }) => bound.includes(address) || nameOfKubernetes.test(id))
-  return named.length > 0 || !resources.every((one) => isAuxiliary(one) || isProxy(one)) ? named : all
+  const named = all.filter(({ id, address }) => bound.includes(address) || nameOfKubernetes.test(id) || id.startsWith('quorate-'))
+  const hasApiProxy = proxiesOn(site, file.host).some(({ listeners }) => listeners.some(({ address }) => address === '*'))
+  return named.length === 0 && (hasApiProxy || resources.every((one) => isAuxiliary(one) || isProxy(one))) ? all : named
 }
 
 /** Every node has a copy of the configuration. Only the newest counts. */
@@ -34,7 +35,7 @@ export const apiClustersOf = (site: Site): ApiCluster[] => {
     .read(cibReader)
     .toSorted((a, b) => b.config.version - a.config.version)
     .flatMap(({ file, config }) => {
-      const addresses = apiAddressesOf(site, config)
+      const addresses = apiAddressesOf(site, { file, config })
       if (addresses.every(({ address }) => seen.has(address))) return []
       for (const { address } of addresses) seen.add(address)
       const names = config.nodes.map(({ attributes }) => attributes.uname)
