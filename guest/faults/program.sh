@@ -1,6 +1,6 @@
 #!/bin/sh
 # Functions for faults of one program. `program` is its file name, `unit` the systemd unit that restarts it: its own, or kubelet for a
-# program in pods, which are in `namespace`.
+# program in pods, which are in `namespace`. `later_units` (optional) need that unit, so they end with it.
 . ./functions.sh
 : "${program:?}" "${namespace?}" "${unit:?}"
 
@@ -35,12 +35,16 @@ processes_ended() {
 }
 
 start_again() {
-  systemctl is-active -q "$unit" || { systemctl reset-failed "$unit" 2>/dev/null; systemctl start --no-block "$unit"; }
+  for one in "$unit" ${later_units:-}; do
+    systemctl is-active -q "$one" || { systemctl reset-failed "$one" 2>/dev/null; systemctl start --no-block "$one"; } || return 1
+  done
 }
 
 # The program has recovered when a new process runs and none is stopped.
 runs_again() {
-  systemctl is-active -q "$unit" || { echo "$unit is $(systemctl is-active "$unit")"; return 1; }
+  for one in "$unit" ${later_units:-}; do
+    systemctl is-active -q "$one" || { echo "$one is $(systemctl is-active "$one")"; return 1; }
+  done
   found=
   for p in $(program_pids); do
     stat_of "$p" || continue

@@ -1,6 +1,8 @@
-# Reports when an IPv4 address is added to this machine and removed from it. Argument: the address.
+# Reports when an IPv4 address is added to this machine and removed from it. Arguments: the address, and the milliseconds between two
+# reports of a machine without it.
 use strict; use warnings; use Socket;
 my $want = inet_aton($ARGV[0]) or die "no address\n";
+my $idle = $ARGV[1] // 500;
 my $have = 0; my $known = 0; my $dumped = 0; my $found; my $since; my $seq = 0;
 socket(my $s, 16, SOCK_RAW, 0) or die "netlink: $!\n";
 bind($s, pack 'S S L L', 16, 0, 0, 0x10) or die "netlink: $!\n";
@@ -44,18 +46,22 @@ sub hear {
     else { is(0, $at) }
   }
 }
+sub has_event { # within how many milliseconds
+  my $in = ''; vec($in, fileno $s, 1) = 1;
+  return select($in, undef, undef, $_[0] / 1000) > 0;
+}
 dump_addresses();
 my $beat = now();
 while (1) {
-  my $wait = ($have ? 50 : 500) - (now() - $beat);
-  my $in = ''; vec($in, fileno $s, 1) = 1;
-  if ($wait > 0 && select($in, undef, undef, $wait / 1000) > 0) {
+  my $wait = ($have ? 50 : $idle) - (now() - $beat);
+  if (has_event($wait > 0 ? $wait : 0)) {
     my $at = now();
     my $from = recv $s, my $bytes, 65536, 0;
     # The kernel dropped events because they were not read in time: request all addresses.
     if (defined $from) { hear($bytes, $at) } else { dump_addresses() }
   }
   my $at = now();
-  if ($at - $beat >= ($have ? 50 : 500)) { $beat = $at; say_line(sprintf q(. %.3f %d), $at, $have) if $known }
+  # A report is true at its time only if no earlier event is unread.
+  if ($at - $beat >= ($have ? 50 : $idle) && !has_event(0)) { $beat = $at; say_line(sprintf q(. %.3f %d), $at, $have) if $known }
   dump_addresses() if $at - $dumped >= 1000;
 }

@@ -12,9 +12,10 @@ import {
   workers,
 } from '../model/cluster.js'
 import { hasCoredns } from '../model/node.js'
+import { proxyIn } from '../model/proxy.js'
 import { nothing, type Span, slowestOf, span, unbounded } from '../model/span.js'
 import type { Timing } from '../model/timing.js'
-import { proxyFrozenMs, proxyKilledMs, virtualIpMoveMs, vrrpKilledMs } from '../virtual-ip/keepalived/outages.js'
+import { managerOf } from '../virtual-ip/managers.js'
 import {
   apiGateMs,
   apiServerRestartMs,
@@ -27,6 +28,7 @@ import {
   withoutStoreMs,
 } from './outage/api-server.js'
 import { controllersTakeoverMs, dnsPodLostMs, leaseTakeoverMs, nodeNotReadyMs, podReplacementMs } from './outage/cluster-parts.js'
+import { addressMoveMs, proxyKilledMs } from './outage/entry.js'
 import { etcdClientMs, etcdElectionMs } from './outage/etcd.js'
 import { lostWith } from './survives.js'
 import { timingOf } from './timing.js'
@@ -50,7 +52,7 @@ const frozenServer = ({ cluster, timing, servers }: Shape): Span => {
   if (servers < 2) return unbounded(alone)
   if (cluster.balancer === 'external') return yours
   // Open-source nginx detects only failed connections, and these do not fail.
-  if (cluster.balancer === 'nginx-keepalived') return unbounded('nginx sees only failed connections, not unanswered ones')
+  if (proxyIn(cluster) === 'nginx') return unbounded('nginx sees only failed connections, not unanswered ones')
   return backendDetectMs(timing)
 }
 
@@ -67,14 +69,14 @@ const serverWithoutMember = (shape: Shape): Span => {
 const killedServer = ({ cluster, timing, servers }: Shape): Span => {
   if (servers < 2) return apiServerRestartMs()
   if (cluster.balancer === 'external') return yours
-  return cluster.balancer === 'nginx-keepalived' ? usedTooEarlyMs() : backendRefusedMs(timing)
+  return proxyIn(cluster) === 'nginx' ? usedTooEarlyMs() : backendRefusedMs(timing)
 }
 
 /** The machine of one API server is off or cut off: new connections time out. */
 const silentServer = ({ cluster, timing, servers }: Shape): Span => {
   if (servers < 2) return unbounded(alone)
   if (cluster.balancer === 'external') return yours
-  if (cluster.balancer === 'nginx-keepalived') return span(0, timing.connectMs * 2, 'connect limit, then nginx tries the next server')
+  if (proxyIn(cluster) === 'nginx') return span(0, timing.connectMs * 2, 'connect limit, then nginx tries the next server')
   return backendDetectMs(timing)
 }
 
@@ -83,9 +85,6 @@ const silentHost = ({ cluster, timing, servers }: Shape): Span => (servers < 2 ?
 
 /** Cloud load balancers with default settings take 10 to 30 s. */
 const yours = span(0, 30_000, 'your own balancer decides')
-
-const movedAddress = ({ timing, balancerCount }: Shape): Span =>
-  balancerCount < 2 ? unbounded('no other balancer takes the address') : virtualIpMoveMs(timing, balancerCount)
 
 /**
  * The process of the etcd leader ended. With stacked etcd, the API server beside it has lost its only member and is taken out of service.
@@ -116,7 +115,7 @@ const silentMachines = (shape: Shape, gone: readonly MachineSpec[]): Span => {
   const has = (role: MachineSpec['roles'][number]): boolean => gone.some((m) => m.roles.includes(role))
   return slowestOf(
     nothing('the API does not use these machines'),
-    ...(hasVirtualIp(cluster) && has('balancer') ? [movedAddress(shape)] : []),
+    ...(hasVirtualIp(cluster) && has('balancer') ? [addressMoveMs(cluster, 'holderLost')] : []),
     ...(has('control-plane') ? [silentServer(shape)] : []),
     ...(!cluster.etcd.external && has('etcd') ? [etcdElectionMs(timing)] : []),
     ...(topologyOf(cluster) === 'external-etcd' && has('etcd') ? [etcdClientMs()] : []),
@@ -138,16 +137,16 @@ const podsEntry = (shape: Shape): Span => {
 
 const balancerRows = (shape: Shape): OutageBudget[] => {
   const { cluster, timing, balancerCount } = shape
-  if (!hasVirtualIp(cluster)) return []
-  const proxy = cluster.balancer === 'nginx-keepalived' ? 'nginx' : 'haproxy'
-  const frozen = balancerCount < 2 ? unbounded('no other balancer takes the address') : proxyFrozenMs(timing, balancerCount)
+  const manager = managerOf(cluster)
+  if (!manager) return []
+  const proxy = proxyIn(cluster)
   const colocated = cluster.machines.filter((m) => m.roles.includes('balancer') && m.roles.includes('control-plane'))
   const holder = colocated[0] ?? balancers(cluster)[0]
   return [
-    { failure: `${proxy} killed`, ...proxyKilledMs(timing, proxy === 'haproxy') },
-    { failure: `${proxy} frozen`, ...frozen },
-    { failure: 'keepalived killed', ...(balancerCount < 2 ? nothing('the address stays where it is') : vrrpKilledMs(timing)) },
-    { failure: 'virtual-IP holder loses power', ...(holder ? silentMachines(shape, [holder]) : movedAddress(shape)) },
+    { failure: `${proxy} killed`, ...proxyKilledMs(proxy === 'haproxy') },
+    { failure: `${proxy} frozen`, ...addressMoveMs(cluster, 'proxyFrozen') },
+    ...manager.outages.rows.map(({ failure, outage }) => ({ failure, ...outage(timing, balancerCount) })),
+    { failure: 'virtual-IP holder loses power', ...(holder ? silentMachines(shape, [holder]) : addressMoveMs(cluster, 'holderLost')) },
   ]
 }
 

@@ -12,6 +12,7 @@ export type { FinalSource } from './final-state.js'
 
 import type { ActiveFault, OpenOptions } from '../faults/active-fault.js'
 import type { Measurement, Sink } from '../probes/measurement.js'
+import type { Interval } from '../probes/samples.js'
 
 /** Everything outside of src/drill that a drill uses. operate/commands/drill-environment.ts creates the real one, tests create their own. */
 export interface DrillEnvironment {
@@ -28,6 +29,8 @@ export interface DrillEnvironment {
   /** Starts the load clients. They write, so the API must be available. */
   measure(sink: Sink, signal: AbortSignal): Promise<Measurement>
   open(spec: FaultSpec, victims: readonly MachineSpec[], options: OpenOptions): Promise<ActiveFault>
+  /** Only in a lab: observes the virtual IP on a machine that will be frozen. Returns the function that ends this. */
+  watchFromOutside?(machine: string): Promise<() => Promise<Interval[]>>
   /** Prediction for the main class of clients, and limits for the other classes. */
   predict(spec: FaultSpec): { headline: Prediction; budgets: Record<string, number | null> }
   /** Evaluates all claims once, or only the named ones. */

@@ -2,10 +2,11 @@ import { judgeHistory } from '../history/judge.js'
 import { type RecordedFault, readHistory } from '../history/store.js'
 import { measure, measureAll, type Phases, worstSeries } from '../probes/measure.js'
 import type { Series } from '../probes/samples.js'
-import { applicationLane, intervalLane, ownerLanes, ownership, probeLane, timelineOf } from '../probes/timeline.js'
+import { applicationLane, intervalLane, ownerLanes, probeLane, timelineOf } from '../probes/timeline.js'
 import { judgeApplication } from '../report/application-verdict.js'
 import type { FaultReport, FaultTimes, ProbeResult, Reason, Timeline } from '../report/drill-report.js'
 import { headlineOf, judgeFault, type Unjudged } from '../report/verdict.js'
+import { holdersOf } from './judge-holders.js'
 import { type FaultRecord, notDrilled, readFaultRecord, readSamples } from './record.js'
 
 const phasesOf = ({ plannedMs, armedMs, brokenMs, healedMs, toMs }: FaultRecord['moments']): Phases | undefined =>
@@ -62,7 +63,7 @@ export const judgeRecorded = async ({ directory }: Pick<RecordedFault, 'director
   const { planned, moments } = record
   const toMs = Math.max(phases?.toMs ?? moments.plannedMs, moments.redundancyBackMs ?? 0)
   const fromMs = phases?.fromMs ?? moments.plannedMs
-  const held = record.mayHold.length > 0 && phases ? ownership(record.owners, phases.brokenMs, phases.toMs) : undefined
+  const held = holdersOf(record)
   const measured = phases ? measuredOf(record, series, phases) : []
   const hasOutage = (headlineOf({ predicted: planned.predicted, measured })?.failed ?? 0) > 0
   const unjudged: Omit<FaultReport, 'verdict' | 'reasons'> = {
@@ -76,7 +77,7 @@ export const judgeRecorded = async ({ directory }: Pick<RecordedFault, 'director
     effectProof: record.effectProof,
     undoProof: record.undoProof,
     safety: { verdict: safety.verdict, properties: safety.properties, acknowledgedWrites: safety.counts.acknowledgedWrites },
-    ...(held ? { virtualIp: record.splitExpected ? { ...held, splitExpected: true as const } : held } : {}),
+    ...(held ? { virtualIp: held } : {}),
     redundancy: record.redundancy,
     timeline: timelineOfRecord(record, series, fromMs, toMs),
   }

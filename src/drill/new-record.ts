@@ -14,7 +14,7 @@ export const newRecord = (
   victims: readonly MachineSpec[],
 ): FaultRecord => {
   const none = { proven: false, says: 'not reached' }
-  const { splitIsTheFault, apiLost, slow, claimSeen, redundancyMs: limitMs = defaultRedundancyMs } = spec.expects
+  const { splitIsTheFault, oneHolder, noHolder, apiLost, slow, claimSeen, redundancyMs: limitMs = defaultRedundancyMs } = spec.expects
   return {
     v: 1,
     state: 'open',
@@ -28,6 +28,8 @@ export const newRecord = (
     undoProof: none,
     ...(splitIsTheFault ? { splitExpected: true as const } : {}),
     ...(apiLost || slow ? { apiExpected: apiLost ? ('lost' as const) : ('slow' as const) } : {}),
+    ...(noHolder ? { apiExpected: 'unreachable' as const } : {}),
+    ...(oneHolder ? { oneHolder: { unseen: [] } } : {}),
     ...(claimSeen ? { claimSeen: { id: claimSeen, seen: false } } : {}),
     redundancy: { back: false, limitMs, claims: [] },
     owners: [],

@@ -5,7 +5,7 @@ import { faultTable } from '../faults/table.js'
 import { type Cluster, hasVirtualIp, topologyOf } from '../model/cluster.js'
 import type { Observation, ObservedFinding } from '../model/observation.js'
 import { inTurn, type Span, slowestOf, span, unbounded } from '../model/span.js'
-import { virtualIpMoveMs } from '../virtual-ip/keepalived/outages.js'
+import { managerOf } from '../virtual-ip/managers.js'
 
 /** With stacked etcd and no health gate, these leave an API server running without its store. */
 const ofMember: readonly PredictionKey[] = ['etcd-leader-lost', 'etcd-leader-stuck', 'etcd-leader-stopped', 'etcd-follower-lost']
@@ -58,13 +58,14 @@ const proxyDelay = ({ id, predicted: key }: FaultSpec, cluster: Cluster, { timin
 export const observedSpan = (usual: Span, spec: FaultSpec, cluster: Cluster, observed: Observation): Span => {
   const key = spec.predicted
   if (spec.control) return usual
+  const manager = managerOf(cluster)
   const found = slowestOf(
     ...spansOf(spec, cluster),
     usual,
     ...proxyDelay(spec, cluster, observed),
     ...(key === 'proxy-killed' ? [serviceRestart] : []),
-    // A keepalived that starts again removes the address before a standby has missed it.
-    ...(key === 'vrrp-killed' ? [virtualIpMoveMs(observed.timing)] : []),
+    // A program that starts again removes the address before a standby has missed it.
+    ...(manager && key === 'vrrp-killed' ? [manager.outages.holderLost(observed.timing, 2)] : []),
   )
   const isRestarted = spec.mechanism.kind === 'script' && spec.mechanism.script === 'kill-process' && ofMember.includes(key)
   return isRestarted && !Number.isFinite(found.highMs) ? podRestart : found

@@ -10,24 +10,16 @@ import {
   withoutStoreMs,
 } from '../config/outage/api-server.js'
 import { controllersTakeoverMs, dnsPodLostMs, leaseTakeoverMs } from '../config/outage/cluster-parts.js'
+import { addressClaimedMs, addressMoveMs, managerLostMs, proxyKilledMs } from '../config/outage/entry.js'
 import { etcdElectionMs, etcdHandOverMs } from '../config/outage/etcd.js'
 import { timingOf } from '../config/timing.js'
 import { seriousOutageMs } from '../doctor/finding.js'
 import type { FaultSpec, PredictionKey } from '../faults/fault.js'
 import { proxyOf } from '../faults/what-is-lost.js'
-import { apiServerCount, balancers, type Cluster, hasVirtualIp, podsUseBalancer, topologyOf, workers } from '../model/cluster.js'
+import { apiServerCount, type Cluster, hasVirtualIp, podsUseBalancer, topologyOf, workers } from '../model/cluster.js'
 import { inTurn, nothing, type Span, slowestOf, span, unbounded } from '../model/span.js'
 import type { Timing } from '../model/timing.js'
 import type { Prediction } from '../report/drill-report.js'
-import {
-  proxyFrozenMs,
-  proxyKilledMs,
-  proxyStoppedMs,
-  virtualIpClaimedMs,
-  virtualIpHandOverMs,
-  virtualIpMoveMs,
-  vrrpKilledMs,
-} from '../virtual-ip/keepalived/outages.js'
 import { observedSpan } from './predict-observed.js'
 
 /**
@@ -69,10 +61,9 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
   const t = timingOf(cluster)
   const proxy = proxyOf(cluster)
   const several = apiServerCount(cluster) > 1
-  const standbys = balancers(cluster).length
   const stacked = topologyOf(cluster) === 'stacked'
-  const address = (move: (timing: Timing, count?: number) => Span): Span =>
-    standbys < 2 ? unbounded('no other balancer takes the address') : move(t, standbys)
+  const moved = addressMoveMs(cluster, 'holderLost')
+  const handedOver = addressMoveMs(cluster, 'handOver')
   /**
    * With stacked etcd, an API server without its member is taken out of service. With external etcd, it continues with the other members.
    */
@@ -94,15 +85,11 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
       // The server accepts connections; only /readyz reveals the failure.
       return several ? serverWithoutStore(t, proxy) : unbounded('there is no other API server')
     case 'proxy-killed':
-      return proxyKilledMs(t, proxy === 'haproxy')
+      return proxyKilledMs(proxy === 'haproxy')
     case 'proxy-frozen':
-      return address(proxyFrozenMs)
+      return addressMoveMs(cluster, 'proxyFrozen')
     case 'proxy-stopped':
-      return address(proxyStoppedMs)
-    case 'vrrp-killed':
-      return vrrpKilledMs(t)
-    case 'vrrp-stopped':
-      return address(virtualIpHandOverMs)
+      return addressMoveMs(cluster, 'proxyStopped')
     case 'etcd-leader-lost':
       return withElection(several ? serverWithoutMember(t, proxy) : unbounded('there is no other API server'))
     case 'etcd-leader-stuck':
@@ -115,26 +102,27 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
     case 'etcd-follower-lost':
       return stacked ? serverWithoutMember(t, proxy) : nothing('API servers use the other members')
     case 'holder-lost':
-      return colocated(cluster) ? slowestOf(address(virtualIpMoveMs), withElection(backendDetectMs(t))) : address(virtualIpMoveMs)
+      return colocated(cluster) ? slowestOf(moved, withElection(backendDetectMs(t))) : moved
+    case 'holder-deaf':
+      return slowestOf(addressMoveMs(cluster, 'holderDeaf'), spanOf('holder-lost', cluster))
     case 'address-claimed':
-      return virtualIpClaimedMs(t)
+      return addressClaimedMs(cluster)
     case 'holder-stopped':
-      return colocated(cluster)
-        ? slowestOf(address(virtualIpHandOverMs), stoppedServer(t), etcdHandOverMs(t))
-        : inTurn(
-            address(virtualIpHandOverMs),
-            backendRefusedMs(t),
-            'released by its holder, so the other balancer waits only for the VRRP skew time',
-          )
+      return colocated(cluster) ? slowestOf(handedOver, stoppedServer(t), etcdHandOverMs(t)) : inTurn(handedOver, backendRefusedMs(t))
     case 'control-plane-lost':
-      return colocated(cluster) ? slowestOf(address(virtualIpMoveMs), withElection(backendDetectMs(t))) : withElection(backendDetectMs(t))
+      return colocated(cluster) ? slowestOf(moved, withElection(backendDetectMs(t))) : withElection(backendDetectMs(t))
     case 'control-plane-stopped':
-      return slowestOf(stoppedServer(t), stacked ? serverWithoutMember(t, proxy) : nothing(''), etcdElectionMs(t))
+      return slowestOf(
+        stoppedServer(t),
+        stacked ? serverWithoutMember(t, proxy) : nothing(''),
+        etcdElectionMs(t),
+        ...(colocated(cluster) && Number.isFinite(handedOver.highMs) ? [handedOver] : []),
+      )
     case 'carrier-lost':
       return several ? carrierLostMs(t, cluster.hosted) : unbounded('there is no other API server')
     case 'zone-lost':
       return slowestOf(
-        ...(hasVirtualIp(cluster) ? [address(virtualIpMoveMs)] : []),
+        ...(hasVirtualIp(cluster) ? [moved] : []),
         ...(cluster.hosted ? [carrierLostMs(t, cluster.hosted)] : []),
         withElection(backendDetectMs(t)),
       )
@@ -154,6 +142,8 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
       return unbounded('the clients of the drill have no other way; other clients are not affected')
     case 'unbounded':
       return unbounded('there is no replacement')
+    default:
+      return managerLostMs(cluster, key)
   }
 }
 

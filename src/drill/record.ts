@@ -100,8 +100,12 @@ export interface FaultRecord {
   undoProof: Proof
   /** This fault intentionally creates two holders of the virtual IP. */
   splitExpected?: true
-  /** What the fault itself does to the API: it takes all API servers away, or makes them slow. */
-  apiExpected?: 'lost' | 'slow'
+  /** The virtual IP must never have two holders. `unseen`: when a machine may have had it unnoticed. */
+  oneHolder?: { unseen: Interval[] }
+  /** `owners` has the addresses of the victim also for the time in which it was frozen, and for the first moments after that. */
+  thawSeen?: true
+  /** What the fault itself does to the API: it takes all API servers away, or makes them slow or unreachable. */
+  apiExpected?: FaultReport['apiExpected']
   /** A claim that must be false while the fault is active. */
   claimSeen?: { id: string; seen: boolean }
   redundancy: Redundancy

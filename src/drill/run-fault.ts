@@ -7,6 +7,7 @@ import type { FaultRecorder } from '../history/store.js'
 import type { CheckResult } from '../model/check.js'
 import type { MachineSpec } from '../model/cluster.js'
 import type { Measurement } from '../probes/measurement.js'
+import type { Interval } from '../probes/samples.js'
 import type { ApplicationFacts } from '../report/application-report.js'
 import type { Redundancy } from '../report/drill-report.js'
 import { applicationLimitMs, awaitAnswers, awaitFailover } from './application-waits.js'
@@ -17,6 +18,7 @@ import { readFinals } from './final-state.js'
 import { newRecord } from './new-record.js'
 import { probePathFault } from './probe-path-fault.js'
 import { type FaultRecord, type Moments, type PlannedFault, writeSamples } from './record.js'
+import { recordHolders } from './record-holders.js'
 
 /** The phases of a fault. */
 export type FaultPhase = 'prepare' | 'baseline' | 'break' | 'hold' | 'undo' | 'settle' | 'redundancy'
@@ -49,6 +51,7 @@ const claimsOf = (results: readonly CheckResult[]): Redundancy['claims'] =>
 export class FaultRun {
   readonly record: FaultRecord
   readonly #moments: Moments
+  #endWatch: (() => Promise<Interval[]>) | undefined
 
   constructor(
     private readonly environment: DrillEnvironment,
@@ -94,6 +97,7 @@ export class FaultRun {
           : await this.environment.open(spec, this.victims, { id, undoAfterMs, signal: options.signal, random: options.random })
       const [begun] = await Promise.all([this.measurement.beginSet(set), fault.prepare()])
       prefix = begun.prefix
+      if (spec.expects.thaws) this.#endWatch = await this.environment.watchFromOutside?.(record.victims[0] ?? '')
       this.#moments.armedMs = monotonicMs()
       options.onPhase('baseline')
       await pause(options.baselineMs, options.signal)
@@ -229,11 +233,11 @@ export class FaultRun {
     const { record, measurement } = this
     const toMs = this.#moments.toMs ?? monotonicMs()
     const fromMs = this.#moments.armedMs ?? this.#moments.plannedMs
+    const untilMs = Math.max(toMs, this.#moments.redundancyBackMs ?? 0)
+    await recordHolders(record, measurement, { fromMs, untilMs }, this.#endWatch, this.options.signal)
     await writeSamples(this.recorder.directory, measurement.series(fromMs, toMs))
-    const { owners, leaders } = measurement.intervals()
-    const untilMs = this.#moments.redundancyBackMs ?? toMs
+    const { leaders } = measurement.intervals()
     const within = <T extends { fromMs: number; toMs: number }>(one: T): boolean => one.toMs >= fromMs && one.fromMs <= untilMs
-    record.owners = owners.filter(within)
     record.leaders = leaders.map(({ name, intervals }) => ({ name, intervals: intervals.filter(within) }))
     for (const what of measurement.blind()) record.notes.push(`not seen: ${what}`)
     record.state = 'done'

@@ -1,5 +1,6 @@
 import { apiServerCount, type Cluster, etcdMachines, hasVirtualIp, topologyOf, withRole, workers } from '../model/cluster.js'
 import { type Condition, managed } from '../model/condition.js'
+import type { ObservedManager } from '../virtual-ip/faults.js'
 
 export const always: Condition = { holds: () => true, otherwise: '' }
 
@@ -67,16 +68,16 @@ export const withName: Condition = {
 export const withEtcdTools = managed('it needs etcdctl and the files of etcd where quorate installs them')
 
 /** Routers and other machines keep the last announcement of an address for minutes or hours. */
-export const withAnnouncements = managed('only the keepalived that quorate configures is known to announce its address again')
+export const withAnnouncements = managed('only the balancers that quorate configures are known to announce their address again')
 
 /** A systemd service runs this program on every machine that has it. A static pod cannot be stopped like one. */
-export const withService = (program: 'proxy' | 'keepalived'): Condition => ({
+export const withService = (program: 'proxy' | ObservedManager): Condition => ({
   holds: ({ observed }) => Object.values(observed?.machines ?? {}).every((machine) => !machine[program] || machine[program].unit),
-  otherwise: `the ${program === 'proxy' ? 'proxy' : 'program keepalived'} is no systemd service`,
+  otherwise: `the ${program === 'proxy' ? 'proxy' : `program ${program}`} is no systemd service`,
 })
 
 /** systemd or kubelet can start this program again on every machine that has it. */
-export const withRestart = (program: 'proxy' | 'keepalived' | 'etcd'): Condition => ({
+export const withRestart = (program: 'proxy' | ObservedManager | 'etcd'): Condition => ({
   holds: ({ observed }) =>
     Object.values(observed?.machines ?? {}).every(
       ({ [program]: found }) => !found || found.unit !== undefined || found.manifest !== undefined,

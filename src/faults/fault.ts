@@ -3,6 +3,7 @@ import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { Condition } from '../model/condition.js'
 import type { ProbeClass } from '../probes/samples.js'
 import type { Domain, FaultCategory } from '../report/drill-report.js'
+import type { OwnLoss } from '../virtual-ip/outages.js'
 
 /** The role of the affected machines. Roles move between machines, so the machines are chosen right before the fault. */
 export type VictimRole =
@@ -17,6 +18,7 @@ export type VictimRole =
   | 'controller-manager leader'
   | 'scheduler leader'
   | 'virtual IP holder'
+  | 'virtual IP holder and another balancer'
   | 'every balancer'
   | 'every control plane'
   | 'machine without the role balancer'
@@ -73,14 +75,14 @@ export type PredictionKey =
   | 'proxy-killed'
   | 'proxy-frozen'
   | 'proxy-stopped'
-  | 'vrrp-killed'
-  | 'vrrp-stopped'
+  | OwnLoss
   | 'etcd-leader-lost'
   | 'etcd-leader-stuck'
   | 'etcd-leader-stopped'
   | 'etcd-leader-moved'
   | 'etcd-follower-lost'
   | 'holder-lost'
+  | 'holder-deaf'
   | 'holder-stopped'
   | 'address-claimed'
   | 'control-plane-lost'
@@ -104,6 +106,12 @@ export interface Expectations {
   also?: Partial<Record<ProbeClass, PredictionKey>>
   /** The fault itself creates two holders of the virtual IP, so they do not count as a failure of the cluster. */
   splitIsTheFault?: true
+  /** The samples of all balancers must show that the virtual IP never had two holders, however briefly. */
+  oneHolder?: true
+  /** No balancer may have the virtual IP, so the endpoint fails by design. It must return after the revert. */
+  noHolder?: true
+  /** The holder is frozen with the address. The drill measures how long it keeps it after the revert. */
+  thaws?: true
   /** No API server runs during the fault, so failures of clients of the API are expected. `headline` names a class that needs no API. */
   apiLost?: true
   /**
@@ -142,6 +150,10 @@ export interface FaultSpec {
   holdMs: number
   /** After the revert, new connections must succeed for this long without a failure. */
   settleMs: number
+  /** The id of the only manager of the virtual IP that the fault is about. */
+  manager?: string
+  /** Why a cluster of this kind is known to fail. Then the fault runs only on request, also in a lab. */
+  knownToFail?: (cluster: Cluster) => string | undefined
   /** Set if the fault requires lab machines. */
   labOnly?: true
   /**

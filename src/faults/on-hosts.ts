@@ -1,6 +1,7 @@
 import { timingOf } from '../config/timing.js'
 import { balancers, type Cluster, controlPlanes, etcdMachines, type MachineSpec, nodes, type Role, workers } from '../model/cluster.js'
 import { hasLogin } from '../model/condition.js'
+import { managerOf } from '../virtual-ip/managers.js'
 import type { FaultSpec, VictimRole } from './fault.js'
 
 /** The state of hosts right before a drill. What is absent was not observed, and excludes no fault. */
@@ -26,6 +27,7 @@ const roleOfVictim: Readonly<Record<VictimRole, Role | 'any' | 'none'>> = {
   'scheduler leader': 'control-plane',
   'every control plane': 'control-plane',
   'virtual IP holder': 'balancer',
+  'virtual IP holder and another balancer': 'balancer',
   'every balancer': 'balancer',
   worker: 'worker',
   'every worker': 'worker',
@@ -67,6 +69,17 @@ const failureInTheWay = (fault: FaultSpec, cluster: Cluster, { failing = [] }: H
 const restarts = ({ mechanism }: FaultSpec): boolean =>
   mechanism.kind === 'reboot' || (mechanism.kind === 'script' && ['kill-process', 'stop-unit'].includes(mechanism.script))
 
+/** The fault may disturb a balancer whose manager could do anything about it, such as switching the host off. */
+const unknownReaction = (fault: FaultSpec, cluster: Cluster): string | undefined => {
+  const manager = managerOf(cluster)
+  if (!cluster.observed || !manager || manager.faults.observedAs) return undefined
+  const disturbs =
+    fault.category === 'process' || fault.control
+      ? roleOfVictim[fault.victim] === 'balancer'
+      : candidatesOf(fault, cluster).some(({ roles }) => roles.includes('balancer'))
+  return disturbs ? `quorate did not configure ${manager.title}, which may fence the host or move other services` : undefined
+}
+
 /** Why a fault must not or cannot run on these hosts, not even on request. */
 export const obstacleOf = (fault: FaultSpec, cluster: Cluster, now: HostsNow): string | undefined => {
   if (fault.labOnly) return 'only machines made by quorate can be acted on from outside'
@@ -79,13 +92,13 @@ export const obstacleOf = (fault: FaultSpec, cluster: Cluster, now: HostsNow): s
   }
   const broken = cluster.observed?.findings.find(({ cannotStart, host = '' }) => cannotStart && names.includes(host))
   if (broken && restarts(fault)) return `a program of ${broken.host} would not start again (the finding ${broken.rule} of quorate doctor)`
-  return failureInTheWay(fault, cluster, now)
+  return unknownReaction(fault, cluster) ?? failureInTheWay(fault, cluster, now)
 }
 
 const takesDns = (fault: FaultSpec, cluster: Cluster, { dns = [] }: HostsNow): string | undefined => {
   const [only, other] = dns
   if (only === undefined || other !== undefined || !candidatesOf(fault, cluster).some(({ name }) => name === only)) return undefined
-  const takesMachine = fault.category === 'network' && ['holder-lost', 'control-plane-lost'].includes(fault.predicted)
+  const takesMachine = fault.category === 'network' && ['holder-lost', 'holder-deaf', 'control-plane-lost'].includes(fault.predicted)
   return takesMachine || fault.victim.endsWith('CoreDNS') ? `applications would lose DNS, which runs only on ${only}` : undefined
 }
 

@@ -19,7 +19,6 @@ const pod = (program: string): Program => ({ program, unit: 'kubelet.service', n
 export const programs = {
   haproxy: service('haproxy'),
   nginx: service('nginx'),
-  keepalived: service('keepalived'),
   kubelet: service('kubelet'),
   containerd: service('containerd'),
   apiServer: pod('kube-apiserver'),
@@ -30,7 +29,7 @@ export const programs = {
 } as const satisfies Record<string, Program>
 
 /** The program as it runs on a machine of an observed cluster, otherwise `usual`. */
-const asFound = (usual: Program, { unit, manifest }: StartedBy = {}): Program => {
+export const asFound = (usual: Program, { unit, manifest }: StartedBy = {}): Program => {
   if (unit) return { program: usual.program, unit, namespace: '' }
   return manifest ? pod(usual.program) : usual
 }
@@ -41,9 +40,6 @@ export const etcdProgram = (cluster: Cluster, { name }: MachineSpec): Program =>
 
 export const proxyProgram = (cluster: Cluster, { name }: MachineSpec): Program =>
   asFound(programs[proxyOf(cluster) ?? 'haproxy'], cluster.observed?.machines[name]?.proxy)
-
-export const keepalivedProgram = ({ observed }: Cluster, { name }: MachineSpec): Program =>
-  asFound(programs.keepalived, observed?.machines[name]?.keepalived)
 
 /** A program of the control plane. If the control plane is hosted, it runs in a namespace of the host cluster. */
 export const controlPlaneProgram =

@@ -2,6 +2,8 @@ import { isOlderKernel } from '../base/kernel.js'
 import type { Cluster } from '../model/cluster.js'
 import { lackOf } from '../model/condition.js'
 import { type Problem, problem } from '../model/problem.js'
+import { managers } from '../virtual-ip/managers.js'
+import { fitToManager, isOfOtherManager } from './by-manager.js'
 import type { FaultSpec } from './fault.js'
 import { type HostsNow, harmOf, obstacleOf } from './on-hosts.js'
 import { balancerFaults } from './table/balancer.js'
@@ -37,7 +39,7 @@ export const quickFaults: readonly string[] = [
   'etcd-leader-kill',
   'apiserver-freeze',
   'proxy-kill',
-  'keepalived-stop',
+  ...managers.map(({ faults }) => faults.quick),
   'control-plane-isolated',
   'etcd-wiped',
   'holder-power',
@@ -93,6 +95,11 @@ const reasonOnHosts = (fault: FaultSpec, cluster: Cluster, { only = [], loseQuor
   return harm && `${harm}; on hosts, it runs only if --only names it`
 }
 
+const knownFailureOf = (fault: FaultSpec, cluster: Cluster): string | undefined => {
+  const why = fault.knownToFail?.(cluster)
+  return why && `${why}; it runs only if --only names it`
+}
+
 /** Selects the faults of a drill. `lab` = the machines can be accessed from outside, and have no users. An unknown name is a problem. */
 export const chooseFaults = (cluster: Cluster, lab: boolean, selection: Selection, kernels: Kernels = {}, hosts: OnHosts = {}): Chosen => {
   const { profile = 'full', only = [] } = selection
@@ -106,12 +113,15 @@ export const chooseFaults = (cluster: Cluster, lab: boolean, selection: Selectio
   }
   const chosen: Chosen = { faults: [], leftOut: [], risks: [], problems }
   for (const fault of faultTable.filter(isSelected)) {
+    const isNamed = only.includes(fault.id)
+    if (!isNamed && isOfOtherManager(fault, cluster)) continue
     const because =
       lackOf([fault.requires, ...(fault.alsoRequires ?? [])], cluster) ??
+      (isNamed ? undefined : knownFailureOf(fault, cluster)) ??
       (lab ? undefined : reasonOnHosts(fault, cluster, selection, hosts)) ??
       lackOfKernel(fault, cluster, kernels)
     if (because) chosen.leftOut.push({ fault, because })
-    else chosen.faults.push(fault)
+    else chosen.faults.push(fitToManager(fault, cluster))
     const risk = lab || because ? undefined : riskOf(fault, cluster, hosts)
     if (risk) chosen.risks.push({ id: fault.id, because: risk })
   }

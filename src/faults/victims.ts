@@ -47,6 +47,11 @@ const find = (role: VictimRole, cluster: Cluster, roles: Roles, pick: Pick): Mac
       return some(named(cluster, roles.scheduler))
     case 'virtual IP holder':
       return some(named(cluster, roles.virtualIpHolder))
+    case 'virtual IP holder and another balancer': {
+      const holder = named(cluster, roles.virtualIpHolder)
+      const other = pick(balancers(cluster).filter((m) => m !== holder))
+      return holder && other ? [holder, other] : []
+    }
     case 'every balancer':
       return balancers(cluster)
     case 'every control plane':

@@ -1,6 +1,8 @@
-import { type Cluster, hasVirtualIp, type MachineSpec } from '../model/cluster.js'
+import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { hasCoredns, hasKubeProxy } from '../model/node.js'
+import { proxyIn } from '../model/proxy.js'
 import type { Domain } from '../report/drill-report.js'
+import { managerOf } from '../virtual-ip/managers.js'
 
 /** Components whose loss is drilled separately from whole machines. */
 export type Component =
@@ -10,7 +12,6 @@ export type Component =
   | 'scheduler'
   | 'haproxy'
   | 'nginx'
-  | 'keepalived'
   | 'kubelet'
   | 'containerd'
   | 'kube-proxy'
@@ -18,17 +19,17 @@ export type Component =
 
 /** The proxy in front of the API servers. Undefined if quorate does not manage it. */
 export const proxyOf = (cluster: Cluster): 'haproxy' | 'nginx' | undefined =>
-  cluster.balancer === 'external' ? undefined : cluster.balancer === 'nginx-keepalived' ? 'nginx' : 'haproxy'
+  cluster.balancer === 'external' ? undefined : proxyIn(cluster)
 
 /** The components of this cluster that quorate manages. */
-export const componentsOf = (cluster: Cluster): Component[] => {
-  const proxy = proxyOf(cluster)
+export const componentsOf = (cluster: Cluster): string[] => {
+  const manager = managerOf(cluster)
   return [
     ...(cluster.etcd.external ? [] : (['etcd member'] as const)),
     'API server',
     'controller-manager',
     'scheduler',
-    ...(proxy && hasVirtualIp(cluster) ? [proxy, 'keepalived' as const] : []),
+    ...(manager ? [proxyIn(cluster), ...new Set(manager.faults.programs.map((one) => one.component))] : []),
     'kubelet',
     'containerd',
     ...(hasKubeProxy(cluster) ? (['kube-proxy'] as const) : []),

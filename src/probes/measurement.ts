@@ -24,7 +24,8 @@ export interface Measurement {
   /** If those clients reach the cluster through one of its machines: they use another one than these from now on. */
   avoid?(machines: readonly string[]): void
   series(fromMs: number, toMs: number): Series[]
-  intervals(): { owners: Interval[]; leaders: { name: string; intervals: Interval[] }[] }
+  /** `unseen`: when a machine may have had the virtual IP unnoticed. The period since its last report ends now. */
+  intervals(): { owners: Interval[]; unseen: Interval[]; leaders: { name: string; intervals: Interval[] }[] }
   roles(): Promise<Roles>
   /** Deletes records before this time. */
   forget(beforeMs: number): void

@@ -25,9 +25,10 @@ export const startMeasurement = async (access: MeasuredCluster, run: string, sin
   return {
     ...sending,
     intervals: () => {
-      const { owners, etcdLeader, controllerManager, scheduler } = samplers.intervals()
+      const { owners, unseen, etcdLeader, controllerManager, scheduler } = samplers.intervals()
       return {
         owners,
+        unseen,
         leaders: [
           { name: 'etcd leader', intervals: etcdLeader },
           { name: 'controller-manager', intervals: controllerManager },

@@ -7,6 +7,7 @@ import type { Comparison } from './comparison.js'
 import type { Explanation } from './explanation.js'
 import type { FixedTiming } from './former-timing.js'
 import type { Score } from './score.js'
+import type { VirtualIpResult } from './virtual-ip.js'
 
 /** All results of a drill as plain JSON, the only input of every report format. Durations in milliseconds. */
 export interface DrillReport {
@@ -83,8 +84,8 @@ export interface FaultReport {
   /** Domains that were completely lost. Empty for faults that only disturb something, for example by dropping packets. */
   domains: Domain[]
   predicted: Prediction
-  /** What the fault itself does to the API: it takes all API servers away, or makes them slow. That violates no limit. */
-  apiExpected?: 'lost' | 'slow'
+  /** What the fault itself does to the API: it takes all API servers or the endpoint away, or makes them slow. That violates no limit. */
+  apiExpected?: 'lost' | 'unreachable' | 'slow'
   measured: ProbeResult[]
   /** The findings of `quorate doctor` that explain the outage. Absent without an outage, or without such a finding. */
   explainedBy?: Explanation[]
@@ -95,8 +96,7 @@ export interface FaultReport {
   effectProof: Proof
   undoProof: Proof
   safety: { verdict: 'valid' | 'violated' | 'unknown'; properties: PropertyVerdict[]; acknowledgedWrites: number }
-  /** `splitExpected`: the fault itself creates two holders, so they violate no limit. */
-  virtualIp?: { gapMs: number; splitMs: number; splitExpected?: true }
+  virtualIp?: VirtualIpResult
   redundancy: Redundancy
   verdict: 'pass' | 'fail' | 'not-evaluated'
   reasons: Reason[]
@@ -182,6 +182,8 @@ export type ReasonKind =
   | 'safety-violated'
   | 'safety-unknown'
   | 'virtual-ip-split'
+  | 'virtual-ip-unknown'
+  | 'virtual-ip-kept'
   | 'redundancy-not-back'
   | 'control-missed'
   | 'control-disturbed'

@@ -6,6 +6,7 @@ import { loadInWords } from './load.js'
 import { summaryOf } from './summary.js'
 import { timingInWords } from './timing-words.js'
 import { headlineOf } from './verdict.js'
+import { holderLines } from './virtual-ip.js'
 
 /** Escapes text for Markdown, including table cells. */
 const md = (text: string): string =>
@@ -99,6 +100,7 @@ export const reportMarkdown = (report: DrillReport): string => {
     'Span: from the first failed request to the last. Longest run: failures without a success between.',
     '',
   ]
+  lines.push(...holderLines(report.faults).flatMap((line) => [`The virtual IP was ${md(line)}.`, '']))
   const open = report.faults.filter((one) => one.verdict !== 'pass')
   if (open.length > 0) lines.push('## Faults that did not pass', '', ...open.flatMap(why))
   const explained = report.faults.flatMap((one) => explanationsOf(one).map((text) => [md(one.title), md(text)]))

@@ -22,7 +22,7 @@ export interface Summary {
   /** Number of faults whose history has violations. */
   unsafe: number
   controls: ReturnType<typeof controlsOf>
-  /** The longest outage of the main class of clients in any fault. */
+  /** The longest outage of the main class of clients in any fault that leaves the cluster an endpoint. */
   worst?: { fault: FaultReport; probe: ProbeResult }
 }
 
@@ -144,7 +144,7 @@ export const summaryOf = (report: DrillReport): Summary => {
   const unsafe = report.faults.filter((one) => one.safety.verdict === 'violated').length
   const acknowledgedWrites = report.faults.reduce((sum, one) => sum + one.safety.acknowledgedWrites, 0)
   let worst: Summary['worst']
-  for (const fault of own) {
+  for (const fault of own.filter(({ apiExpected }) => apiExpected !== 'unreachable')) {
     const probe = headlineOf(fault)
     if (probe && (!worst || probe.spanMs > worst.probe.spanMs)) worst = { fault, probe }
   }

@@ -8,7 +8,7 @@ const voidLimit = 0.2
 /** A class with fewer samples proves nothing. */
 const leastSamples = 10
 
-const undecided: readonly ReasonKind[] = ['fault-not-effective', 'not-run', 'safety-unknown', 'too-few-samples']
+const undecided: readonly ReasonKind[] = ['fault-not-effective', 'not-run', 'safety-unknown', 'too-few-samples', 'virtual-ip-unknown']
 
 export type Unjudged = Omit<FaultReport, 'verdict' | 'reasons'>
 
@@ -29,7 +29,8 @@ export const returnedInTime = (fault: Pick<FaultReport, 'times'>, probe: ProbeRe
 const outageReasons = (fault: Unjudged, headline: ProbeResult): Reason[] => {
   const reasons: Reason[] = []
   const { worstMs, seriousMs } = fault.predicted
-  if (!returnedInTime(fault, headline)) {
+  const isByDesign = fault.apiExpected === 'unreachable'
+  if (isByDesign ? headline.failed > 0 && headline.returnedMs === undefined : !returnedInTime(fault, headline)) {
     const how = headline.returnedMs === undefined ? 'did not recover' : 'recovered only after the fault was reverted'
     reasons.push({ kind: 'service-never-returned', says: `${headline.probe}: service ${how}` })
   } else if (worstMs !== null && headline.spanMs > worstMs + headline.uncertaintyMs)
@@ -72,9 +73,26 @@ const overloadReasons = ({ measured }: Unjudged, headline: ProbeResult): Reason[
   return reasons
 }
 
+const holderReasons = ({ virtualIp, apiExpected, effectProof }: Unjudged): Reason[] => {
+  if (!virtualIp || virtualIp.splitExpected) return []
+  const { gapMs, splitMs, possibleSplitMs } = virtualIp
+  if (splitMs > (possibleSplitMs === undefined ? splitLimitMs : 0))
+    return [{ kind: 'virtual-ip-split', says: `two machines held the virtual IP for ${milliseconds(splitMs)}` }]
+  if (possibleSplitMs)
+    return [
+      {
+        kind: 'virtual-ip-unknown',
+        says: `for ${milliseconds(possibleSplitMs)}, the samples of the balancers do not rule out two holders of the virtual IP`,
+      },
+    ]
+  if (apiExpected === 'unreachable' && effectProof.proven && gapMs === 0)
+    return [{ kind: 'virtual-ip-kept', says: 'a balancer kept the virtual IP without a majority' }]
+  return []
+}
+
 const afterReasons = (fault: Unjudged): Reason[] => {
   const reasons: Reason[] = []
-  const { safety, redundancy, virtualIp, undoProof } = fault
+  const { safety, redundancy, undoProof } = fault
   if (safety.verdict === 'violated') {
     const broken = safety.properties.filter((one) => one.verdict === 'violated')
     reasons.push({
@@ -90,8 +108,7 @@ const afterReasons = (fault: Unjudged): Reason[] => {
       says: open.map((one) => `${one.title}: ${one.because}`).join('; ') || 'write safety is unknown',
     })
   }
-  if (virtualIp && !virtualIp.splitExpected && virtualIp.splitMs > splitLimitMs)
-    reasons.push({ kind: 'virtual-ip-split', says: `two machines held the virtual IP for ${milliseconds(virtualIp.splitMs)}` })
+  reasons.push(...holderReasons(fault))
   if (!undoProof.proven) reasons.push({ kind: 'fault-not-undone', says: `the end of the fault was not confirmed: ${undoProof.says}` })
   if (!redundancy.back) {
     const missing = redundancy.claims.filter((one) => one.verdict !== 'True').map((one) => one.claim)

@@ -1,7 +1,9 @@
 import type { Checks } from './checks.js'
 import type { Traffic } from './connections.js'
 import type { Facts } from './facts.js'
+import type { Faults } from './faults.js'
 import type { ManagerFiles } from './files.js'
+import type { Outages } from './outages.js'
 import type { Packages } from './packages.js'
 import type { Rules } from './rules.js'
 
@@ -24,4 +26,6 @@ export interface VirtualIpManager {
   packages: Packages
   traffic: Traffic
   files: ManagerFiles
+  outages: Outages
+  faults: Faults
 }

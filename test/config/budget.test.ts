@@ -99,7 +99,7 @@ describe('predictOutages', () => {
 
   it.each(balancerKinds)('has its own rows for %s', (balancer) => {
     const names = predictOutages({ ...defaultCluster(), balancer }).map((one) => one.failure)
-    expect(names.includes('virtual-IP holder loses power')).toBe(balancer.endsWith('-keepalived'))
+    expect(names.includes('virtual-IP holder loses power')).toBe(balancer.includes('keepalived') || balancer.includes('pacemaker'))
     expect(names.some((name) => name.startsWith('nginx'))).toBe(balancer === 'nginx-keepalived')
   })
 

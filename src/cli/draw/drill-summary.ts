@@ -6,6 +6,7 @@ import { leftOutLines } from '../../report/left-out.js'
 import { loadInWords } from '../../report/load.js'
 import { summaryOf } from '../../report/summary.js'
 import { headlineOf } from '../../report/verdict.js'
+import { holderLines } from '../../report/virtual-ip.js'
 import { table } from '../output/table.js'
 import { applicationLines } from './applications.js'
 import type { Pen } from './topology.js'
@@ -42,10 +43,10 @@ const faultRows = (report: DrillReport, pen: Pen): string[][] =>
     ]
   })
 
-/** The longest outage of each class of clients in any fault except the controls. */
+/** The longest outage of each class of clients in any fault except the controls and those that take the endpoint away. */
 export const worstByClass = (report: DrillReport): { probe: string; spanMs: number; longestMs: number; fault: string }[] => {
   const worst = new Map<string, { probe: string; spanMs: number; longestMs: number; fault: string }>()
-  for (const fault of report.faults.filter((one) => one.control === undefined))
+  for (const fault of report.faults.filter((one) => one.control === undefined && one.apiExpected !== 'unreachable'))
     for (const { probe, spanMs, longestMs } of fault.measured) {
       if (probe.endsWith(' (undo)')) continue
       // Combines servers and machines of one class: `API server directly: cp-1`.
@@ -120,6 +121,7 @@ export const drillSummary = (
     const line = domainLine(report.domains, verdict)
     if (line) lines.push(`${verdict.padEnd(11)} ${line}`)
   }
+  for (const line of holderLines(report.faults)) lines.push(`virtual IP  ${line}`)
   const { score } = report
   lines.push(
     `score       ${paint.bold(score.void ? 'none' : `${score.value} of 100`)}${score.because.length > 0 ? paint.dim(` (${score.because.join('; ')})`) : ''}`,

@@ -1,9 +1,9 @@
 import { apiServerCount, balancers, type Cluster, etcdMachines, hasVirtualIp } from '../../model/cluster.js'
 import type { Interrupted } from '../../model/plan.js'
 import { nothing, type Span, slowestOf, span, unbounded } from '../../model/span.js'
-import { virtualIpHandOverMs } from '../../virtual-ip/keepalived/outages.js'
 import { timingOf } from '../timing.js'
 import { apiServerRestartMs, apiServerStoppedMs } from './api-server.js'
+import { addressMoveMs } from './entry.js'
 import { etcdHandOverMs } from './etcd.js'
 
 /** Outage of new connections to the API while a planned change restarts these parts of one machine. */
@@ -12,7 +12,7 @@ export const plannedOutage = (cluster: Cluster, parts: ReadonlySet<Interrupted>)
   const count = balancers(cluster).length
   const entry = (): Span => {
     if (!hasVirtualIp(cluster)) return nothing('every node has a proxy of its own')
-    return count < 2 ? unbounded('there is no other balancer') : virtualIpHandOverMs(timing, count)
+    return count < 2 ? unbounded('there is no other balancer') : addressMoveMs(cluster, 'handOver')
   }
   return slowestOf(
     nothing('no component that serves users restarts'),

@@ -1,12 +1,36 @@
+import type { VirtualIpManager } from '../../virtual-ip/manager.js'
+import { managers } from '../../virtual-ip/managers.js'
+import { ofManager } from '../by-manager.js'
 import { withRestart, withService, withVirtualIp } from '../conditions.js'
 import type { FaultSpec } from '../fault.js'
-import { keepalivedProgram, proxyProgram } from '../program.js'
-import { component, proxyComponent } from '../what-is-lost.js'
+import { asFound, proxyProgram } from '../program.js'
+import { proxyComponent } from '../what-is-lost.js'
 import { programFault } from './program-fault.js'
 
 const holder = { victim: 'virtual IP holder' as const, requires: withVirtualIp }
 const proxy = { ...holder, program: proxyProgram, lost: proxyComponent, alsoRequires: [withRestart('proxy')] }
-const vrrp = { ...holder, program: keepalivedProgram, lost: component('keepalived'), alsoRequires: [withRestart('keepalived')] }
+
+const scripts = { kill: 'kill-process', freeze: 'freeze-process', stop: 'stop-unit' } as const
+
+const programFaultsOf = (manager: VirtualIpManager): FaultSpec[] =>
+  manager.faults.programs.map((fault) => {
+    const { id, title, description, predicted, how, component, program, unit } = fault
+    const { observedAs } = manager.faults
+    return programFault({
+      id,
+      title,
+      description,
+      predicted,
+      victim: holder.victim,
+      script: scripts[how],
+      program: ({ observed }, { name }) => asFound({ program, unit, namespace: '' }, observedAs && observed?.machines[name]?.[observedAs]),
+      // A unit that stops takes those with it that need it.
+      parameters: () => ({ later_units: manager.units.slice(manager.units.indexOf(unit) + 1).join(' ') }),
+      lost: () => [{ kind: 'component', name: component }],
+      ...ofManager(manager, fault),
+      alsoRequires: observedAs ? [how === 'stop' ? withService(observedAs) : withRestart(observedAs)] : [],
+    })
+  })
 
 /** Programs of the balancer that holds the virtual IP. */
 export const balancerFaults: readonly FaultSpec[] = [
@@ -35,30 +59,5 @@ export const balancerFaults: readonly FaultSpec[] = [
     ...proxy,
     alsoRequires: [withService('proxy')],
   }),
-  programFault({
-    id: 'keepalived-kill',
-    title: 'keepalived killed on the virtual IP holder',
-    description: 'The machine keeps the address, while the other balancer also takes it.',
-    script: 'kill-process',
-    predicted: 'vrrp-killed',
-    ...vrrp,
-  }),
-  programFault({
-    id: 'keepalived-freeze',
-    title: 'keepalived frozen on the virtual IP holder',
-    description: 'Two machines have the address until keepalived continues. Both serve requests.',
-    script: 'freeze-process',
-    predicted: 'vrrp-killed',
-    expects: { splitIsTheFault: true, claimSeen: 'virtual-ip/one-holder' },
-    ...vrrp,
-  }),
-  programFault({
-    id: 'keepalived-stop',
-    title: 'keepalived stopped cleanly on the virtual IP holder',
-    description: 'It releases the address with an advertisement of priority 0.',
-    script: 'stop-unit',
-    predicted: 'vrrp-stopped',
-    ...vrrp,
-    alsoRequires: [withService('keepalived')],
-  }),
+  ...managers.flatMap(programFaultsOf),
 ]

@@ -51,7 +51,7 @@ export const machineFaults: readonly FaultSpec[] = [
   fault({
     id: 'holder-power',
     title: 'Power loss of the virtual IP holder',
-    description: 'No FIN, RST or VRRP advertisement is sent, so clients and the other balancer have to detect the loss.',
+    description: 'No FIN, RST or other notice is sent, so clients and the other balancers have to detect the loss.',
     kind: 'power',
     predicted: 'holder-lost',
     ...holder,
@@ -75,7 +75,7 @@ export const machineFaults: readonly FaultSpec[] = [
   fault({
     id: 'holder-reboot',
     title: 'Clean reboot of the virtual IP holder',
-    description: 'systemd stops keepalived, which releases the address.',
+    description: 'The machine hands the address over while it shuts down.',
     kind: 'reboot',
     predicted: 'holder-stopped',
     ...holder,
@@ -101,7 +101,7 @@ export const machineFaults: readonly FaultSpec[] = [
     description: 'As if a hypervisor paused it. When it continues, it still has the address.',
     kind: 'freeze',
     predicted: 'holder-lost',
-    expects: { splitIsTheFault: true },
+    expects: { splitIsTheFault: true, thaws: true },
     ...holder,
   }),
   fault({

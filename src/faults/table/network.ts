@@ -1,6 +1,9 @@
-import type { KernelVersion } from '../../base/kernel.js'
+import { addressMoveMs } from '../../config/outage/entry.js'
 import { type Cluster, nodes, type Role, topologyOf, withRole } from '../../model/cluster.js'
 import { apiEndpoints } from '../../render/endpoint.js'
+import type { VirtualIpManager } from '../../virtual-ip/manager.js'
+import { managers } from '../../virtual-ip/managers.js'
+import { ofManager } from '../by-manager.js'
 import {
   dnsNameOf,
   withAnnouncements,
@@ -12,64 +15,12 @@ import {
   withVirtualIp,
   withWorkers,
 } from '../conditions.js'
-import type { FaultContext, FaultSpec } from '../fault.js'
-import { tableOf } from '../inject/names.js'
+import type { FaultSpec } from '../fault.js'
 import { nodesNotReady, nodesOutlastMs } from '../on-hosts.js'
 import { nothing, wholeMachines } from '../what-is-lost.js'
+import { packetFault as fault } from './packet-fault.js'
 
-/** Packets to drop, as matches of nftables; `all` matches every packet. */
-interface Dropped {
-  incoming?: readonly string[]
-  outgoing?: readonly string[]
-  /** Packets that the machine sends to itself. */
-  loopback?: readonly string[]
-  /** A name that the machine resolves for the proof, because it may send no such packet by itself. */
-  lookup?: string
-}
-
-type Entry = Omit<FaultSpec, 'category' | 'mechanism' | 'inForceWhen' | 'goneWhen' | 'holdMs' | 'settleMs' | 'expects'> & {
-  drop: (context: FaultContext) => Dropped
-  holdMs?: number
-  expects?: FaultSpec['expects']
-}
-
-/** From this version, nftables can drop outgoing packets at the network card. */
-const withEgress: KernelVersion = [5, 16]
-
-const dropsOutgoing = (drop: Entry['drop'], cluster: Cluster): boolean =>
-  cluster.machines.slice(0, 1).some((machine) => drop({ cluster, machine, victims: [machine], id: '' }).outgoing?.length)
-
-const fault = ({ drop, ...rest }: Entry): FaultSpec => ({
-  category: 'network',
-  mechanism: {
-    kind: 'script',
-    script: 'drop-packets',
-    parameters: (context) => {
-      const { incoming = [], outgoing = [], loopback = [], lookup = '' } = drop(context)
-      const { id, machine } = context
-      return {
-        address: machine.address,
-        // At another address, a router may forward the port of the file to another one.
-        ssh_port: (machine.ssh?.address === undefined ? machine.ssh?.port : undefined) ?? '',
-        table: tableOf(id),
-        incoming: incoming.join('\n'),
-        outgoing: outgoing.join('\n'),
-        loopback: loopback.join('\n'),
-        lookup,
-      }
-    },
-  },
-  inForceWhen: 'packets were dropped, counted by nft at the network card',
-  goneWhen: 'no rule of the drill is left',
-  expects: {},
-  holdMs: 10_000,
-  settleMs: 2000,
-  tools: ['nft'],
-  leastKernel: (cluster) => (dropsOutgoing(drop, cluster) ? withEgress : undefined),
-  ...rest,
-})
-
-const everything: Dropped = { incoming: ['all'], outgoing: ['all'] }
+const everything = { incoming: ['all'], outgoing: ['all'] }
 
 /** For faults that affect all packets of a machine with this role, including those of its pods. */
 const unlessPods =
@@ -82,12 +33,38 @@ const unlessPods =
 const holder = { victim: 'virtual IP holder' as const, requires: withVirtualIp, namedOnHosts: unlessPods('balancer') }
 const leader = { victim: 'etcd leader' as const, requires: withEtcdMajority, namedOnHosts: unlessPods('etcd') }
 
+const victimsOfCut = {
+  'the holder and the others': 'virtual IP holder',
+  'the holder and one other': 'virtual IP holder and another balancer',
+  all: 'every balancer',
+} as const
+
+const trafficFaultsOf = (manager: VirtualIpManager): FaultSpec[] =>
+  manager.faults.traffic.map((cut) => {
+    const { id, title, description, predicted, between, packets } = cut
+    return fault({
+      id,
+      title,
+      description,
+      predicted,
+      victim: victimsOfCut[between],
+      drop: ({ machine, victims }) => {
+        if (between !== 'the holder and one other') return { incoming: [packets], outgoing: [packets] }
+        // Each of the two drops what the other sends.
+        return { incoming: victims.filter(({ name }) => name !== machine.name).map(({ address }) => `ip saddr ${address} ${packets}`) }
+      },
+      lost: nothing,
+      ...ofManager(manager, cut),
+      alsoRequires: [withTwoBalancers],
+    })
+  })
+
 /** Packet loss, created by nftables on the affected machine. SSH is never blocked, so that the fault can be reverted. */
 export const networkFaults: readonly FaultSpec[] = [
   fault({
     id: 'holder-isolated',
     title: 'Virtual IP holder cut off',
-    description: 'In both directions. It keeps the address, because all other machines seem to be down.',
+    description: 'In both directions. To it, all other machines seem to be down.',
     drop: () => everything,
     lost: wholeMachines,
     predicted: 'holder-lost',
@@ -124,11 +101,24 @@ export const networkFaults: readonly FaultSpec[] = [
   fault({
     id: 'holder-mute',
     title: 'Virtual IP holder sends no packets',
-    description: 'Outgoing packets are lost, including VRRP advertisements.',
+    description: 'Outgoing packets are lost, including those to the other balancers.',
     drop: () => ({ outgoing: ['all'] }),
     lost: nothing,
     predicted: 'holder-lost',
     expects: { splitIsTheFault: true },
+    ...holder,
+  }),
+  fault({
+    id: 'holder-deaf',
+    title: 'Virtual IP holder receives no packets',
+    description: 'Incoming packets are lost. The other balancers still hear it.',
+    drop: () => ({ incoming: ['all'] }),
+    lost: nothing,
+    predicted: 'holder-deaf',
+    knownToFail: (cluster) => {
+      const { highMs, because } = addressMoveMs(cluster, 'holderDeaf')
+      return Number.isFinite(highMs) ? undefined : because
+    },
     ...holder,
   }),
   fault({
@@ -144,17 +134,7 @@ export const networkFaults: readonly FaultSpec[] = [
     predicted: 'etcd-leader-stuck',
     requires: withEtcdMajority,
   }),
-  fault({
-    id: 'vrrp-cut',
-    title: 'VRRP advertisements between the balancers lost',
-    description: 'Only IP protocol 112. Each balancer assumes that the other is down, and both take the address.',
-    victim: 'every balancer',
-    drop: () => ({ incoming: ['ip protocol 112'], outgoing: ['ip protocol 112'] }),
-    lost: nothing,
-    predicted: 'vrrp-killed',
-    expects: { splitIsTheFault: true, claimSeen: 'virtual-ip/one-holder' },
-    requires: withTwoBalancers,
-  }),
+  ...managers.flatMap(trafficFaultsOf),
   fault({
     id: 'apiserver-etcd-cut',
     title: 'API server cut off from its etcd member',

@@ -17,6 +17,7 @@ import type { CheckResult } from '../../model/check.js'
 import { balancers, type Cluster, hasVirtualIp } from '../../model/cluster.js'
 import { withLogins } from '../../model/condition.js'
 import { awaitRemoval } from '../../probes/namespace.js'
+import { watchFromOutside } from '../../probes/samplers/from-outside.js'
 import { dnsNodes } from '../../probes/samplers/roles.js'
 import { namespaceOf, newRun } from '../../probes/start-clients.js'
 import { startMeasurement } from '../../probes/start-measurement.js'
@@ -84,6 +85,7 @@ export const drillEnvironment = async (session: Session, scope: DrillScope, prob
       return waitForClaims({ ...looking, signal }, { deadlineMs, everyMs: claimsEveryMs, accepts })
     },
     open: (spec, victims, options) => openFault(spec, victims, { ...scope, ...options }),
+    ...(lab ? { watchFromOutside: (machine: string) => watchFromOutside(lab, machine, cluster.endpoint.address) } : {}),
     measure: async (sink, signal) => {
       const measurement = await startMeasurement(measured, run, sink, signal)
       const stop = async (): Promise<void> => {

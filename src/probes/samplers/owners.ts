@@ -1,6 +1,6 @@
 import { monotonicMs } from '../../base/clock.js'
 import type { Fleet } from '../../machine/fleet.js'
-import type { Cluster } from '../../model/cluster.js'
+import { balancers, type Cluster } from '../../model/cluster.js'
 import type { Interval } from '../samples.js'
 import { keepAgent } from './agent.js'
 import type { MachineClock } from './clock.js'
@@ -25,6 +25,10 @@ interface Held {
 /** Reports of one machine about one address. */
 export class Ownership {
   readonly held: Held[] = []
+  /** Periods in which it may have had the address although `held` does not say so: before it reported the gain, and without a session. */
+  readonly unseen: { fromMs: number; toMs: number }[] = []
+  /** Time of the last report that said whether it has the address. */
+  knownMs = 0
   /** Time of the last report of any kind. */
   heardMs = Number.NEGATIVE_INFINITY
   /** A session has started and has not reported yet whether the machine has the address. */
@@ -40,6 +44,7 @@ export class Ownership {
     this.heardMs = atMs
     const last = this.held.at(-1)
     if (word === 'hello') this.#fresh = true
+    else this.#known(word, atMs, clock.uncertaintyMs)
     if (word === '+') this.#here(atMs, more === undefined ? undefined : clock.toOurs(Number(more)))
     else if (word === '-' && last?.open) {
       // First report of a new session: the address was lost when the previous session ended, mostly because of a power loss, and not now.
@@ -47,6 +52,17 @@ export class Ownership {
       last.open = false
     } else if (word === '.' && more === '1' && last?.open) last.toMs = atMs
     if (word === '+' || word === '-') this.#fresh = false
+  }
+
+  /** Within a session the kernel queues every change, so a late report hides nothing but its exact time. */
+  #known(word: string, atMs: number, uncertaintyMs: number): void {
+    if (word === '+' || this.#fresh) this.unseen.push({ fromMs: this.knownMs - uncertaintyMs, toMs: atMs })
+    else if (word === '-' && uncertaintyMs > 0) this.unseen.push({ fromMs: atMs, toMs: atMs + uncertaintyMs })
+    this.knownMs = atMs
+  }
+
+  intervals(label: string): Interval[] {
+    return this.held.map(({ fromMs, toMs, open }) => ({ fromMs, toMs: open ? toMs + beatMs : toMs, label }))
   }
 
   #here(atMs: number, stampMs: number | undefined): void {
@@ -70,6 +86,8 @@ export class Ownership {
 export interface OwnerSampler {
   /** The holders of the address over time; label = machine. */
   intervals(): Interval[]
+  /** The periods in which a machine may have had the address unnoticed, including that since its last report. */
+  unseen(): Interval[]
   holder(): string | undefined
   /** Machines without a report in the last two seconds. */
   silent(): string[]
@@ -86,19 +104,22 @@ export const sampleOwners = (
   const owners = new Map(cluster.machines.map((m) => [m.name, new Ownership()]))
   for (const [name, own] of owners) {
     const clock = clockOf(name)
+    // The time between two reports limits how exactly the gain of the address is known.
+    const idleMs = balancers(cluster).some((m) => m.name === name) ? beatMs : undefined
     void keepAgent({
       machine: fleet.machine(name),
-      script: () => ownerScript(address),
+      script: () => ownerScript(address, idleMs),
       onLine: (line) => own.line(line, clock),
       silentMs,
       signal,
     })
   }
   return {
-    intervals: () =>
-      [...owners]
-        .flatMap(([label, own]) => own.held.map(({ fromMs, toMs, open }) => ({ fromMs, toMs: open ? toMs + beatMs : toMs, label })))
-        .sort((a, b) => a.fromMs - b.fromMs),
+    intervals: () => [...owners].flatMap(([label, own]) => own.intervals(label)).sort((a, b) => a.fromMs - b.fromMs),
+    unseen: () =>
+      [...owners].flatMap(([label, own]) =>
+        [...own.unseen, { fromMs: own.knownMs, toMs: monotonicMs() }].map((one) => ({ ...one, label })),
+      ),
     holder: () => {
       const nowMs = monotonicMs()
       return [...owners]

@@ -2,6 +2,7 @@ import { haproxyStat, parseStat } from '../../client/haproxy.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import type { Fleet } from '../../machine/fleet.js'
 import { type Cluster, controlPlanes, workers } from '../../model/cluster.js'
+import { proxyIn } from '../../model/proxy.js'
 import type { FirstAnswer } from '../../observe/first-answer.js'
 import { haproxyBackend, twinSuffix } from '../../render/haproxy.js'
 import type { Roles } from '../roles.js'
@@ -37,7 +38,7 @@ export const busiestServer = (stats: readonly string[]): string | undefined => {
 const proxiesOf = ({ cluster, owners }: RoleSources): string[] => {
   if (cluster.balancer === 'node-local') return workers(cluster).map((m) => m.name)
   const holder = owners?.holder()
-  return holder !== undefined && cluster.balancer === 'haproxy-keepalived' ? [holder] : []
+  return holder !== undefined && proxyIn(cluster) === 'haproxy' ? [holder] : []
 }
 
 const behindEndpoint = async (sources: RoleSources): Promise<string | undefined> => {

@@ -24,6 +24,8 @@ export interface SamplerOptions {
 export interface SampledIntervals {
   /** Holders of the virtual IP. Empty without a virtual IP. */
   owners: Interval[]
+  /** When a machine may have held it unnoticed. */
+  unseen: Interval[]
   etcdLeader: Interval[]
   controllerManager: Interval[]
   scheduler: Interval[]
@@ -74,6 +76,7 @@ export const startSamplers = ({ cluster, fleet, connections, signal }: SamplerOp
   return {
     intervals: () => ({
       owners: owners?.intervals() ?? [],
+      unseen: owners?.unseen() ?? [],
       etcdLeader: etcd.intervals(),
       controllerManager: leases.intervals('kube-controller-manager'),
       scheduler: leases.intervals('kube-scheduler'),

@@ -2,6 +2,7 @@ import type { FaultReport, Percentiles, ProbeResult } from '../drill-report.js'
 import { explanationsOf } from '../explanation.js'
 import { count, median, milliseconds, plural } from '../format.js'
 import { headlineOf } from '../verdict.js'
+import { holdersInWords } from '../virtual-ip.js'
 import { anchorOf } from './fault-table.js'
 import { badge, markOfFault, markOfSafety, sign, wordOfFault } from './marks.js'
 import { html, type Markup } from './markup.js'
@@ -17,7 +18,7 @@ const quick = (fault: FaultReport): Markup => {
   return html`<dl class="quick">
 ${fact('Predicted at most', predicted.worstMs === null ? 'no limit' : predicted.worstMs < 0.5 ? 'nothing' : milliseconds(predicted.worstMs), predicted.formula)}
 ${fact(`Measured, ${probe?.probe ?? predicted.probe}`, probe ? (probe.spanMs < 0.5 ? 'nothing failed' : milliseconds(probe.spanMs)) : 'not measured', probe && probe.spanMs >= 0.5 ? `longest run ${milliseconds(probe.longestMs)}; ${count(probe.failed)} of ${count(probe.total)} failed; ± ${milliseconds(probe.uncertaintyMs)}` : probe && `${count(probe.total)} requests; ± ${milliseconds(probe.uncertaintyMs)}`)}
-${virtualIp && fact('Virtual IP', virtualIp.gapMs < 0.5 ? 'no gap' : `${milliseconds(virtualIp.gapMs)} gap`, virtualIp.splitMs < 0.5 ? 'never on two machines' : `on two machines for ${milliseconds(virtualIp.splitMs)}`)}
+${virtualIp && fact('Virtual IP', virtualIp.gapMs < 0.5 ? 'no gap' : `${milliseconds(virtualIp.gapMs)} gap`, holdersInWords(virtualIp))}
 ${fact('Acknowledged writes', safety.verdict === 'valid' ? `all ${count(safety.acknowledgedWrites)} safe` : safety.verdict === 'unknown' ? 'not certain' : plural(broken, 'rule broken', 'rules broken'), `${safety.properties.filter((one) => one.verdict === 'valid').length} of ${safety.properties.length} rules hold`)}
 ${fact('Redundancy restored', redundancy.back ? (redundancy.tookMs === undefined ? 'yes' : milliseconds(redundancy.tookMs)) : 'no', redundancy.limitMs === undefined ? 'after the fault was reverted' : `after the fault was reverted; limit ${milliseconds(redundancy.limitMs)}`)}
 </dl>`

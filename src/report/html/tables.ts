@@ -1,4 +1,5 @@
 import { propertyIds } from '../../history/types.js'
+import { managerOf } from '../../virtual-ip/managers.js'
 import type { Comparison, ComparisonRow } from '../comparison.js'
 import type { DrillReport } from '../drill-report.js'
 import { bytes, milliseconds, moment } from '../format.js'
@@ -68,6 +69,7 @@ const pairs = (entries: readonly (readonly [string, string | number])[]): Markup
 /** The computer, the method, and the timings behind the predictions. */
 export const method = (report: DrillReport): Markup => {
   const { computer, cluster, timing } = report
+  const detection = managerOf(cluster)?.outages.detection(timing)
   return html`<div class="card pad two"><div><h4>Where</h4>${pairs([
     [
       'machines',
@@ -83,7 +85,7 @@ export const method = (report: DrillReport): Markup => {
     ...(report.seed === undefined ? [] : [['seed', report.seed] as const]),
     ['quorate', report.quorate],
   ])}</div><div><h4>Timing profile ${timing.name}</h4>${pairs([
-    ['VRRP advertisement', `${timing.vrrpAdvertMs} ms`],
+    ...(detection ? [[detection.name, `${detection.ms} ms`] as const] : []),
     ['check of the local proxy', `every ${timing.vrrpCheck.intervalMs} ms, ${timing.vrrpCheck.fall} failures`],
     [
       'check of each API server',

@@ -1,6 +1,8 @@
 import type { VirtualIpManager } from '../manager.js'
 import { facts } from './facts.js'
+import { faults } from './faults.js'
 import { files } from './files.js'
+import { outages } from './outages.js'
 import { packages } from './packages.js'
 import { rules } from './rules.js'
 
@@ -16,4 +18,6 @@ export const keepalived: VirtualIpManager = {
   packages,
   traffic: 'vrrp',
   files,
+  outages,
+  faults,
 }

@@ -1,5 +1,7 @@
-import { inTurn, type Span, span } from '../../model/span.js'
+import { inTurn, nothing, type Span, span, unbounded } from '../../model/span.js'
 import type { Timing } from '../../model/timing.js'
+import type { Outages } from '../outages.js'
+import { proxyFrozenSeenMs, proxyGoneSeenMs } from '../proxy-seen.js'
 
 /** Other machines learn the new hardware address from the gratuitous ARP; measured 0 to 0.04 s after the move. */
 const announceMs = 50
@@ -71,47 +73,13 @@ export const announceAgainMs = 1000
  * latest announcement, so each time the outage lasts until the holder announces itself again. Without these repeated announcements, it
  * would last until their ARP tables expire.
  */
-export const virtualIpClaimedMs = (_timing: Timing): Span =>
-  span(0, 3000 + announceAgainMs, `the holder announces itself every ${announceAgainMs} ms`)
+const virtualIpClaimedMs = (): Span => span(0, 3000 + announceAgainMs, `the holder announces itself every ${announceAgainMs} ms`)
 
 /**
  * keepalived was killed: the address stays on its machine and works until a standby announces it. It is removed from the old machine
  * afterwards (measured 0 to 0.08 s).
  */
-export const vrrpKilledMs = (_timing: Timing): Span => span(0, 100, 'the address stays until the other balancer has it')
-
-/** Duration of `systemctl`, which checks whether the proxy is restarting, under CPU contention. */
-const askedMs = 100
-
-/** keepalived runs the check of its proxy at most once a second. For a shorter interval, each run makes several attempts. */
-const checkRuns = (timing: Timing) => {
-  const { intervalMs, fall } = timing.vrrpCheck
-  const quick = intervalMs < 1000
-  const looks = quick ? Math.max(1, Math.floor(1000 / intervalMs)) : 1
-  return { quick, periodMs: Math.max(1000, intervalMs), looksMs: (looks - 1) * intervalMs, fall, intervalMs }
-}
-
-/**
- * Time from the stop of the proxy until keepalived gives up the address. Each attempt fails at once, and systemd reports that the proxy is
- * not restarting.
- */
-export const proxyGoneSeenMs = (timing: Timing): Span => {
-  const { quick, periodMs, looksMs, fall, intervalMs } = checkRuns(timing)
-  // Worst case: the proxy stops just after the last attempt of a run.
-  if (quick) return span(0, periodMs - looksMs + askedMs, `refused at the next check, ${intervalMs} ms apart`)
-  const because = `${fall} refused checks ${intervalMs} ms apart`
-  return failedChecksMs({ intervalMs: periodMs, fall }, 0, because)
-}
-
-/** The proxy is frozen: each attempt times out. */
-export const proxyFrozenSeenMs = (timing: Timing): Span => {
-  const { quick, periodMs, looksMs, fall, intervalMs } = checkRuns(timing)
-  const { timeoutMs } = timing.vrrpCheck
-  const because = `${fall} checks without an answer in ${timeoutMs} ms`
-  // Attempts start at fixed times. If one takes until its time limit, the next starts at once.
-  if (quick) return span(fall * timeoutMs, periodMs - looksMs + timeoutMs + (fall - 1) * Math.max(timeoutMs, intervalMs), because)
-  return span((fall - 1) * periodMs + timeoutMs, fall * periodMs + timeoutMs, because)
-}
+const vrrpKilledMs = (): Span => span(0, 100, 'the address stays until the other balancer has it')
 
 /** The proxy of the holder is stopped permanently: the check detects it, then keepalived gives up the address. */
 export const proxyStoppedMs = (timing: Timing, balancerCount = 2): Span =>
@@ -120,14 +88,17 @@ export const proxyStoppedMs = (timing: Timing, balancerCount = 2): Span =>
 export const proxyFrozenMs = (timing: Timing, balancerCount = 2): Span =>
   inTurn(proxyFrozenSeenMs(timing), virtualIpHandOverMs(timing, balancerCount))
 
-/**
- * The proxy is killed, and systemd restarts it 10 ms later. systemd keeps haproxy's listening socket open, so new connections wait
- * (measured 0.08 to 0.36 s under CPU contention). nginx has no such socket, so they are rejected for that time. Open connections are closed
- * in both cases.
- */
-export const proxyKilledMs = (_timing: Timing, held: boolean): Span =>
-  span(
-    0,
-    500,
-    held ? 'connections wait in the listening socket until the proxy has restarted' : 'refused until systemd has restarted the proxy',
-  )
+export const outages: Outages = {
+  holderLost: virtualIpMoveMs,
+  holderDeaf: () => unbounded('the holder still sends its adverts, so it keeps the address'),
+  handOver: virtualIpHandOverMs,
+  proxyStopped: proxyStoppedMs,
+  proxyFrozen: proxyFrozenMs,
+  claimed: virtualIpClaimedMs,
+  own: {
+    'vrrp-killed': vrrpKilledMs,
+    'vrrp-stopped': (timing, count) => (count < 2 ? unbounded('no other balancer takes the address') : virtualIpHandOverMs(timing, count)),
+  },
+  rows: [{ failure: 'keepalived killed', outage: (_, count) => (count < 2 ? nothing('the address stays where it is') : vrrpKilledMs()) }],
+  detection: (timing) => ({ name: 'VRRP advertisement', ms: timing.vrrpAdvertMs }),
+}

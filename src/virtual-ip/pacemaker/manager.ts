@@ -1,7 +1,9 @@
 import { quorumOf } from '../../model/cluster.js'
 import type { VirtualIpManager } from '../manager.js'
 import { facts } from './facts.js'
+import { faults } from './faults.js'
 import { files } from './files.js'
+import { outages } from './outages.js'
 import { packages } from './packages.js'
 import { rules } from './rules.js'
 
@@ -17,4 +19,6 @@ export const pacemaker: VirtualIpManager = {
   packages,
   traffic: '5405/udp',
   files,
+  outages,
+  faults,
 }

@@ -98,6 +98,7 @@ export class FakeEnvironment implements DrillEnvironment {
       ],
       intervals: () => ({
         owners: [{ fromMs: beganMs, toMs: monotonicMs(), label: 'lb-1' }],
+        unseen: [],
         leaders: [{ name: 'etcd leader', intervals: [{ fromMs: beganMs, toMs: monotonicMs(), label: 'cp-2' }] }],
       }),
       roles: async () => ({

@@ -1,0 +1,45 @@
+import type { OwnLoss } from './outages.js'
+
+interface OwnFault {
+  /** As in `quorate drill --only`. */
+  id: string
+  title: string
+  description: string
+  predicted: OwnLoss
+  /** How many machines have the address meanwhile, if the fault itself decides that. Otherwise it must never be more than one. */
+  holders?: 'two' | 'none'
+}
+
+/** A fault of one of the manager's programs on the holder. */
+export interface ProgramFault extends OwnFault {
+  how: 'kill' | 'freeze' | 'stop'
+  /** Its name as a failure domain. */
+  component: string
+  /** File name of its processes, or a pattern. */
+  program: string
+  unit: string
+}
+
+/** A loss of the packets that the balancers exchange. */
+export interface TrafficFault extends OwnFault {
+  between: 'the holder and the others' | 'the holder and one other' | 'all'
+  /** A match of nftables. */
+  packets: string
+}
+
+export type ObservedManager = 'keepalived'
+
+/** What a drill does to the manager, and what it may expect of it. */
+export interface Faults {
+  programs: readonly ProgramFault[]
+  traffic: readonly TrafficFault[]
+  /** The id of the one that a quick drill includes. */
+  quick: string
+  /** Whatever packets are lost, the address never has two holders. */
+  isExclusive: boolean
+  /**
+   * The member of an observed machine that says what starts its program. Absent = a drill leaves the balancers of clusters that quorate did
+   * not build alone.
+   */
+  observedAs?: ObservedManager
+}

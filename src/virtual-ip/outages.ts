@@ -1,0 +1,36 @@
+import type { Span } from '../model/span.js'
+import type { Timing } from '../model/timing.js'
+
+/** The outage of new connections in a cluster with this number of balancers, if enough of them remain. */
+export type Outage = (timing: Timing, balancerCount: number) => Span
+
+/** Losses of the manager's own programs and traffic. Each manager predicts those that its faults name. */
+export type OwnLoss =
+  | 'vrrp-killed'
+  | 'vrrp-stopped'
+  | 'membership-killed'
+  | 'membership-cut'
+  | 'majority-lost'
+  | 'resources-killed'
+  | 'resources-frozen'
+  | 'resources-stopped'
+
+/** How long the virtual IP does not work after each kind of loss. */
+export interface Outages {
+  /** The holder stops responding: it has no power, is frozen, or its packets are lost. */
+  holderLost: Outage
+  /** The holder receives no packets, but still sends. */
+  holderDeaf: Outage
+  /** The holder gives the address up for a planned stop. */
+  handOver: Outage
+  /** The proxy of the holder is stopped and stays so. */
+  proxyStopped: Outage
+  proxyFrozen: Outage
+  /** A machine that is not a balancer announces the address. */
+  claimed: Outage
+  own: Partial<Record<OwnLoss, Outage>>
+  /** The rows for its own programs in the table of predicted outages. */
+  rows: readonly { failure: string; outage: Outage }[]
+  /** The setting that decides how soon a lost holder is noticed, for reports. */
+  detection: (timing: Timing) => { name: string; ms: number }
+}

@@ -1,0 +1,145 @@
+import { describe, expect, it } from 'vitest'
+import { holdersOf } from '../../src/drill/judge-holders.js'
+import { planDrill } from '../../src/drill/plan-drill.js'
+import { predictFault } from '../../src/drill/predict.js'
+import type { Cluster } from '../../src/model/cluster.js'
+import { MachineClock } from '../../src/probes/samplers/clock.js'
+import { Ownership } from '../../src/probes/samplers/owners.js'
+import type { FaultReport } from '../../src/report/drill-report.js'
+import { judgeFault } from '../../src/report/verdict.js'
+import { holderLines } from '../../src/report/virtual-ip.js'
+import { example } from '../faults/support/examples.js'
+import { kubeadmObserved } from '../kubeadm-observed.js'
+
+const moments = { plannedMs: 0, brokenMs: 1000, healedMs: 6000, toMs: 8000, redundancyBackMs: 9000 }
+const endMs = 9100
+
+/** The reports of a sampler, 20 in a second. */
+const beats = (fromMs: number, toMs: number, has: 0 | 1): string[] =>
+  Array.from({ length: Math.floor((toMs - fromMs) / 50) }, (_, i) => `. ${fromMs + 50 * (i + 1)} ${has}`)
+const losesAt = (ms: number): string[] => ['hello 0', '+ 0', ...beats(0, ms, 1), `- ${ms}`, ...beats(ms, endMs, 0)]
+const gainsAt = (ms: number): string[] => ['hello 0', '- 0', ...beats(0, ms, 0), `+ ${ms}`, ...beats(ms, endMs, 1)]
+const idle = ['hello 0', '- 0', ...beats(0, endMs, 0)]
+
+const holdersFrom = (lines: Record<string, string[]>) => {
+  const machines = Object.entries(lines).map(([label, own]) => {
+    const seen = new Ownership()
+    for (const line of own) seen.line(line, new MachineClock(true, 0))
+    const unseen = [...seen.unseen, { fromMs: seen.knownMs, toMs: endMs }].map((one) => ({ ...one, label }))
+    return { held: seen.intervals(label), unseen }
+  })
+  const [owners, unseen] = [machines.flatMap((one) => one.held), machines.flatMap((one) => one.unseen)]
+  return holdersOf({ mayHold: Object.keys(lines), owners, moments, oneHolder: { unseen } })
+}
+
+/** A fault that passes, apart from these members. */
+const judged = (more: Partial<FaultReport>, headline: object = {}) => {
+  const { verdict, reasons } = judgeFault({
+    predicted: { probe: 'new connection', worstMs: null, formula: '' },
+    measured: [{ probe: 'new connection', total: 100, failed: 0, voided: 0, spanMs: 0, ...headline }],
+    times: { plannedMs: 0, effectiveMs: 1000, healedMs: 6000 },
+    effectProof: { proven: true },
+    undoProof: { proven: true },
+    safety: { verdict: 'valid' },
+    redundancy: { back: true },
+    ...more,
+  } as FaultReport)
+  return [verdict, ...reasons.map(({ kind }) => kind)]
+}
+const verdictOf = (lines: Record<string, string[]>) => judged({ virtualIp: holdersFrom(lines) })
+
+describe('a single holder under a partition', () => {
+  it('is proven if one lets go before the next takes the address', () => {
+    const lines = { a: losesAt(3000), b: gainsAt(3120), c: idle }
+    expect(holdersFrom(lines)).toEqual({ gapMs: 120, splitMs: 0, possibleSplitMs: 0 })
+    expect(verdictOf(lines)).toEqual(['pass'])
+  })
+
+  it('fails with an overlap that is shorter than the time between two reports', () => {
+    expect(verdictOf({ a: losesAt(3012), b: gainsAt(3010), c: idle })).toEqual(['fail', 'virtual-ip-split'])
+  })
+
+  it('fails with a second holder after clients have recovered, while the parts meet again', () => {
+    const c = ['hello 0', '- 0', ...beats(0, 8500, 0), '+ 8510', '- 8520', ...beats(8550, endMs, 0)]
+    expect(verdictOf({ a: losesAt(3000), b: gainsAt(4000), c })).toEqual(['fail', 'virtual-ip-split'])
+  })
+
+  it.each([
+    ['never reports', []],
+    ['falls silent', idle.slice(0, 100)],
+    ['loses its session for a second', ['hello 0', '- 0', ...beats(0, 5000, 0), 'hello 6000', '- 6001', ...beats(6000, endMs, 0)]],
+  ])('is not proven if a balancer %s', (_, c) => {
+    expect(verdictOf({ a: losesAt(3000), b: gainsAt(4000), c })).toEqual(['not-evaluated', 'virtual-ip-unknown'])
+  })
+
+  it('is not proven if the sampler of the next holder stood still during the move', () => {
+    const b = ['hello 0', '- 0', ...beats(0, 2500, 0), '+ 3400', ...beats(3400, endMs, 1)]
+    expect(holdersFrom({ a: losesAt(3000), b, c: idle })).toMatchObject({ splitMs: 0, possibleSplitMs: 500 })
+  })
+})
+
+it('reports how long a holder kept the address after its thaw', () => {
+  const owners = [
+    { label: 'a', fromMs: 0, toMs: 6250 },
+    { label: 'b', fromMs: 5000, toMs: endMs },
+  ]
+  const virtualIp = holdersOf({ mayHold: ['a', 'b'], owners, moments, thawSeen: true, splitExpected: true })
+  expect(judged({ virtualIp })).toEqual(['pass'])
+  expect(holderLines([{ id: 'holder-freeze', effectProof: { proven: true }, virtualIp }])).toEqual([
+    'on two machines for 0.25 s after the thaw: holder-freeze',
+  ])
+})
+
+it('expects no holder without a majority, and the service back after the revert', () => {
+  const fault = (gapMs: number) => ({ apiExpected: 'unreachable' as const, virtualIp: { gapMs, splitMs: 0, possibleSplitMs: 0 } })
+  expect(judged(fault(5000), { failed: 50, returnedMs: 7000 })).toEqual(['pass'])
+  expect(judged(fault(5000), { failed: 50 })).toEqual(['fail', 'service-never-returned'])
+  expect(judged(fault(0))).toEqual(['fail', 'virtual-ip-kept'])
+})
+
+describe('the faults of a cluster', () => {
+  const keepalived = example('three-machines')
+  const pacemaker: Cluster = { ...keepalived, balancer: 'haproxy-pacemaker' }
+  const planOf = (cluster: Cluster, lab: boolean, select = {}) => {
+    const { steps, leftOut } = planDrill(cluster, lab, select, (spec) => predictFault(spec, cluster))
+    const specs = steps.map(({ spec }) => spec)
+    return { specs, ids: specs.map(({ id }) => id), why: Object.fromEntries(leftOut.map(({ id, because }) => [id, because])) }
+  }
+
+  it('are those of its own manager', () => {
+    const mentioned = (cluster: Cluster) => Object.keys(planOf(cluster, true).why).concat(planOf(cluster, true).ids)
+    expect(mentioned(keepalived).join()).not.toMatch(/corosync|pacemaker/)
+    expect(mentioned(pacemaker).join()).not.toMatch(/keepalived|vrrp/)
+    expect(planOf(pacemaker, true, { profile: 'quick' }).ids).toContain('pacemaker-stop')
+    expect(planOf(keepalived, true, { only: ['corosync-kill'] }).why['corosync-kill']).toContain('Pacemaker')
+  })
+
+  it('require a single holder under every partition, and last until the address has moved', () => {
+    const slow: Cluster = { ...pacemaker, timing: 'wide-area' }
+    const cuts = planOf(slow, true, { only: ['network'] }).specs.filter(({ control, id }) => !control && id !== 'rogue-virtual-ip')
+    const moveMs = Math.max(
+      ...cuts.filter(({ id }) => id === 'corosync-holder-cut').map((one) => predictFault(one, slow).headline.worstMs ?? 0),
+    )
+    expect(cuts.map(({ id }) => id)).toEqual(
+      expect.arrayContaining(['holder-isolated', 'holder-deaf', 'corosync-pair-cut', 'control-plane-mute']),
+    )
+    for (const { id, expects, holdMs } of cuts) {
+      expect([expects.oneHolder, expects.splitIsTheFault], id).toEqual([true, undefined])
+      expect(holdMs, id).toBeGreaterThan(moveMs)
+    }
+    expect(planOf(keepalived, true).specs.filter(({ expects }) => expects.oneHolder)).toEqual([])
+  })
+
+  it('include an outage by design only on request', () => {
+    expect(planOf(pacemaker, false, { only: ['network'] }).why['corosync-all-cut']).toContain('until the revert')
+    expect(planOf(pacemaker, false, { only: ['corosync-all-cut'] }).ids).toContain('corosync-all-cut')
+    expect(planOf(keepalived, true).why['holder-deaf']).toContain('--only')
+    expect(planOf(keepalived, true, { only: ['holder-deaf'] }).ids).toContain('holder-deaf')
+  })
+
+  it('leave the Pacemaker of somebody else alone, even on request', () => {
+    const only = ['corosync-kill', 'proxy-freeze', 'holder-isolated', 'holder-reboot']
+    const { why } = planOf({ ...kubeadmObserved(), balancer: 'haproxy-pacemaker' }, false, { only })
+    for (const id of only) expect(why[id], id).toContain('may fence the host')
+  })
+})
