@@ -6,7 +6,16 @@ import type { Cluster } from '../../src/model/cluster.js'
 import { codes, describe as inWords } from '../../src/model/codes.js'
 import { emptyObserved } from '../../src/observe/cluster-facts.js'
 import { apiEndpoints } from '../../src/render/endpoint.js'
-import { healthyObserved as anyObserved, balancedGuest, backedUp as demo, guest, healthyLive, moving, named } from './support/healthy.js'
+import {
+  healthyObserved as anyObserved,
+  balancedGuest,
+  backedUp as demo,
+  guest,
+  healthyLive,
+  moving,
+  named,
+  voting,
+} from './support/healthy.js'
 import { spoilt } from './support/spoilt.js'
 
 const healthyObserved = (cluster: Cluster = demo) => anyObserved(cluster)
@@ -14,6 +23,7 @@ const inCloud: Cluster = { ...demo, cloudProvider: 'external' }
 /** Claims about a hosted control plane need a hosted cluster. */
 const shapeOf = (id: string): Cluster => {
   if (id === 'virtual-ip/other-addresses') return moving
+  if (/^virtual-ip\/(quorum|members|unrestricted|encrypted)$/.test(id)) return voting
   if (id === 'nodes/cloud') return inCloud
   if (id === 'endpoint/name') return named
   return id === 'hosted/address' ? balancedGuest : id.startsWith('hosted/') ? guest : demo
@@ -35,7 +45,16 @@ describe('a healthy cluster', () => {
   })
 
   it('is covered by every claim', () => {
-    const shapes = [demo, { ...demo, addons: {} }, inCloud, moving, named, { ...demo, balancer: 'external' as const }, balancedGuest]
+    const shapes = [
+      demo,
+      { ...demo, addons: {} },
+      inCloud,
+      moving,
+      named,
+      voting,
+      { ...demo, balancer: 'external' as const },
+      balancedGuest,
+    ]
     expect(claims.filter((one) => shapes.some((shape) => claimsOf(shape).includes(one)))).toEqual(claims)
     expect(new Set(claims.map((one) => one.id)).size).toBe(claims.length)
   })

@@ -5,6 +5,7 @@ import type { Observed, PodFacts } from '../../../src/model/observed.js'
 import type { Live } from '../../../src/observe/live.js'
 import { apiAddressesOfPods, apiEndpoints } from '../../../src/render/endpoint.js'
 import { hostedComponents } from '../../../src/render/hosted-names.js'
+import { decidesByMajority } from '../../../src/virtual-ip/managers.js'
 import { demo, machine } from '../../demo.js'
 
 /** With an address pool for Services, so that every claim applies. */
@@ -13,6 +14,11 @@ export const pooled: Cluster = { ...demo, loadBalancer: { addressPool: ['10.99.0
 export const moving: Cluster = {
   ...demo,
   endpoint: { ...demo.endpoint, also: [{ address: '10.99.0.9', port: 6443, virtualRouterId: 52 }] },
+}
+export const voting: Cluster = {
+  ...demo,
+  balancer: 'haproxy-pacemaker',
+  machines: [...demo.machines, machine('lb-3', 13, 'c', ['balancer'])],
 }
 export const named: Cluster = { ...demo, endpoint: { ...demo.endpoint, name: 'api.corp.example' } }
 export const backedUp: Cluster = {
@@ -58,6 +64,12 @@ const hostedFacts = (cluster: Cluster): NonNullable<Live['hosted']> => ({
   ),
   budgets: [...hostedComponents],
   addresses: cluster.hosted?.service.type === 'LoadBalancer' ? [cluster.hosted.service.address] : [],
+})
+
+const votingFacts = (names: string[]) => ({
+  vote: { quorate: true, seen: names, members: names, expected: names.length },
+  restrictions: [],
+  encrypted: true,
 })
 
 const memberIds: Record<string, string> = { 'cp-1': 'aaa1', 'cp-2': 'aaa2', 'cp-3': 'aaa3' }
@@ -124,6 +136,7 @@ export const healthyObserved = (cluster: Cluster = demo): Observed => ({
     machine: m.name,
     running: true,
     standby: 'ready',
+    ...(decidesByMajority(cluster) ? votingFacts(balancers(cluster).map(({ name }) => name)) : {}),
     configSum: 'f'.repeat(64),
     backends: controlPlanes(cluster).flatMap((one) => [
       { backend: 'apiservers', server: one.name, status: 'UP', checkStatus: 'L7OK' },

@@ -255,6 +255,26 @@ export const spoilt: readonly Spoilt[] = [
   unknownWhen('virtual-ip/standby', 'it is not reachable', (o) => {
     of(o.balancers, 1).reachable = false
   }),
+  falseWhen('virtual-ip/quorum', 'Q5231', 'one is cut off', 'lb-2', /^lb-2: no quorum, sees only lb-2$/, (o) => {
+    of(o.balancers, 1).vote = { quorate: false, seen: ['lb-2'] }
+  }),
+  falseWhen('virtual-ip/members', 'Q5232', 'a former one still counts', 'lb-2', /lb-1, lb-2, lb-3 and lb-4/, (o) => {
+    of(o.balancers, 1).vote = { quorate: true, members: ['lb-1', 'lb-2', 'lb-3', 'lb-4'], expected: 4 }
+  }),
+  falseWhen('virtual-ip/members', 'Q5232', 'one vote was made enough', 'lb-2', /expects 1 votes instead of 3/, (o) => {
+    of(o.balancers, 1).vote = { quorate: true, members: ['lb-1', 'lb-2', 'lb-3'], expected: 1 }
+  }),
+  falseWhen('virtual-ip/unrestricted', 'Q5233', 'one is in standby', 'lb-3', /lb-3: it is in standby/, (o) => {
+    of(o.balancers, 2).restrictions = [{ what: 'it is in standby', undo: 'crm_standby -D', blocks: true }]
+  }),
+  falseWhen('virtual-ip/encrypted', 'Q5234', 'the cipher is off', 'lb-1', /without a cipher/, (o) => {
+    of(o.balancers, 0).encrypted = false
+  }),
+  ...['quorum', 'members', 'unrestricted', 'encrypted'].map((name) =>
+    unknownWhen(`virtual-ip/${name}`, 'one is not reachable', (o) => {
+      of(o.balancers, 1).reachable = false
+    }),
+  ),
   falseWhen('virtual-ip/other-addresses', 'Q5401', 'nobody holds one', 'lb-1', /no machine holds 10\.99\.0\.9$/, (o) => {
     o.otherHolders = { '10.99.0.9': [] }
   }),
