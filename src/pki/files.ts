@@ -1,6 +1,7 @@
 import { pemBlocks } from '../base/pem.js'
 import { type Cluster, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
 import { kubeletKubeconfig, type ManagedFile, pkiDir, signingCaPath } from '../model/managed-file.js'
+import { proxyIn } from '../model/proxy.js'
 import { apiServerUrl, kubeletServerUrl, proxyPlace } from '../render/endpoint.js'
 import { identityFile } from '../render/identity.js'
 import { renderFilesPatch } from '../render/kubeadm.js'
@@ -137,7 +138,7 @@ export const filesFor = async (
     isControlPlane && !cluster.etcd.external ? leafFiles({ 'apiserver-etcd-client': etcdClientSubject(cluster) }) : [],
     userEtcd ? userEtcdFiles(userEtcd) : [],
     isControlPlane ? backupServerFiles(cluster) : [],
-    proxyPlace(cluster, machine) && cluster.balancer !== 'nginx-keepalived'
+    proxyPlace(cluster, machine) && proxyIn(cluster) === 'haproxy'
       ? [{ ...publicFile(haproxyCaPath, ca), unit: 'haproxy.service', action: 'reload' as const }]
       : [],
   ])

@@ -1,6 +1,6 @@
 import { duration, wholeSeconds } from '../base/duration.js'
 import { type Cluster, controlPlanes, entriesOf, type MachineSpec } from '../model/cluster.js'
-import { proxyAlivePath, proxyAlivePort } from '../model/proxy.js'
+import { proxyAlivePath, proxyAlivePort, proxyIn } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { apiServerPort, isColocated } from './endpoint.js'
 
@@ -8,7 +8,7 @@ export const nginxConfigPath = '/etc/nginx/nginx.conf'
 
 /** nginx can listen on an address that the machine does not have (yet) only if a kernel setting allows this for all programs. */
 export const nginxNeedsNonlocalBind = (cluster: Cluster, machine: MachineSpec): boolean =>
-  cluster.balancer === 'nginx-keepalived' && isColocated(cluster, machine)
+  proxyIn(cluster) === 'nginx' && isColocated(cluster, machine)
 
 /** nginx.conf of a balancer: the stream module in front of the API servers, and the same health endpoint for keepalived as with haproxy. */
 export const renderNginx = (cluster: Cluster, machine: MachineSpec, timing: Timing): string => {
