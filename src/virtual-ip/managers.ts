@@ -1,3 +1,4 @@
+import type { Cluster } from '../model/cluster.js'
 import { keepalived } from './keepalived/manager.js'
 import type { VirtualIpManager } from './manager.js'
 import { pacemaker } from './pacemaker/manager.js'
