@@ -7,7 +7,7 @@
 # shellcheck source=/dev/null
 . /etc/quorate/virtual-ip
 : "${look_ms:?}" "${lease_ms:?}"
-turn=/run/quorate-turn over=/run/quorate-turn-over # See the agent.
+turn=/run/quorate-turn ring=/run/quorate-ring # See the agent.
 agent=/usr/lib/ocf/resource.d/quorate/turn
 printf -v look '%d.%03d' $((look_ms / 1000)) $((look_ms % 1000))
 
@@ -18,7 +18,7 @@ now() {
 }
 
 quorum() {
-  stdbuf -oL corosync-quorumtool -m -i 2>&1 | grep --line-buffered '^Quorate:'
+  stdbuf -oL corosync-quorumtool -m -i 2>&1 | sed -n -u 's/^Ring ID:/Ring:/p; /^Quorate:/p'
   echo Ended:
 }
 
@@ -30,19 +30,23 @@ tokens() {
   done
 }
 
+# Pacemaker here may still believe that it has the address, and would claim it when it meets the others again. systemd starts it anew.
 let_go() {
-  [ -e $over ] || echo "Removing the virtual IP: $1."
   $agent let-go
+  echo "Removed the virtual IP, and ending Pacemaker: $1."
+  systemctl kill --signal=KILL pacemaker.service
+  exit 1
 }
 
 # Both can hang, so they run beside the loop that keeps the time.
 exec 3< <(quorum & tokens)
-quorate='' count='' seen='' pause=0.25
+quorate='' members='' count='' seen='' pause=0.25
 while :; do
   kind='' value=''
   read -r -t $pause -u 3 kind value
   now
   case $kind in
+    Ring:) [ "$value" = "$members" ] || { members=$value; echo "$members $ms" > $ring; } ;;
     Quorate:) quorate=$value ;;
     Ended:) [ ! -e $turn ] || let_go 'Corosync does not answer'; exit 1 ;;
   esac
@@ -53,10 +57,7 @@ while :; do
   : "${seen:=$ms}"
   pause=0.1
   # The lease is tested before it is renewed: a machine that was frozen finds old tokens in its queue.
-  if [ -e $over ]; then
-    let_go # A start that was under way may have added the address again.
-    seen=$ms pause=0.25
-  elif [ "$quorate" = No ]; then
+  if [ "$quorate" = No ]; then
     let_go 'this balancer is not in a majority'
   elif ((ms - seen > lease_ms)); then
     let_go "no token of Corosync for $((ms - seen)) ms"

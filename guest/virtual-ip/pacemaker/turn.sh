@@ -3,17 +3,18 @@
 # fencing by time: a holder that is cut off lets go (quorum-watch), and the next one waits until that must have happened.
 # Started
 #   by Pacemaker, with start, stop, monitor or meta-data
-#   by quorum-watch, and by systemd when Corosync or Pacemaker has ended, with let-go
+#   by quorum-watch, and by systemd when Corosync or Pacemaker has ended, with let-go, which removes the addresses
 # /etc/quorate/virtual-ip sets
 #   addresses  the virtual IPs
-#   margin_ms  how long to wait for a missing member
+#   margin_ms  how long a member that Corosync has lost may still have them
+#   look_ms    the same for a member of which only Pacemaker has ended
 turn=/run/quorate-turn # Exists from start to stop, and contains the process id of Pacemaker's controller.
-over=/run/quorate-turn-over
+ring=/run/quorate-ring # Corosync's present membership, and the uptime in milliseconds at which it began. Written by quorum-watch.
 
 settings() {
   # shellcheck source=/dev/null
   . /etc/quorate/virtual-ip
-  : "${addresses:?}" "${margin_ms:?}"
+  : "${addresses:?}" "${margin_ms:?}" "${look_ms:?}"
 }
 
 # Whether each member takes part or has left in order. cibadmin exits with 105 if nothing matches.
@@ -23,22 +24,27 @@ nobody_is_lost() {
   [ $? = 105 ]
 }
 
+# Pacemaker has used up a part of the margin for its own decision.
+wait_for_lost_members() {
+  present=$(corosync-quorumtool -s -i | sed -n 's/^Ring ID: *//p')
+  read -r uptime _ < /proc/uptime
+  left=$margin_ms
+  if read -r known since 2> /dev/null < $ring && [ "$known" = "$present" ]; then left=$((since + margin_ms - ${uptime%.*}${uptime#*.}0)); fi
+  sleep "$((left > look_ms ? left : look_ms))e-3"
+}
+
 case $1 in
   start)
     settings
-    nobody_is_lost || sleep "${margin_ms}e-3"
-    pidof -s pacemaker-controld > $turn.new && rm -f $over && mv $turn.new $turn || exit 1
+    nobody_is_lost || wait_for_lost_members
+    pidof -s pacemaker-controld > $turn.new && mv $turn.new $turn || exit 1
     ;;
-  stop) rm -f $turn $over ;;
-  monitor)
-    [ -e $turn ] || exit 7
-    [ ! -e $over ] || { echo 'ocf-exit-reason:this balancer had lost contact with the majority' >&2; exit 1; }
-    ;;
+  stop) rm -f $turn ;;
+  monitor) [ -e $turn ] || exit 7 ;;
   let-go)
     # Without the turn, an address on this machine belongs to another program.
     [ -e $turn ] || exit 0
     settings
-    : > $over
     for address in $addresses; do
       ip -o -4 address show to "$address/32" | while read -r _ interface _ found _; do ip -4 address del "$found" dev "$interface"; done
     done
@@ -54,7 +60,7 @@ case $1 in
   <actions>
     <action name="start" timeout="30s"/>
     <action name="stop" timeout="20s"/>
-    <action name="monitor" timeout="20s" interval="1s"/>
+    <action name="monitor" timeout="20s" interval="5s"/>
     <action name="meta-data" timeout="5s"/>
   </actions>
 </resource-agent>

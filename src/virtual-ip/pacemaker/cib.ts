@@ -48,7 +48,7 @@ const options = (times: PacemakerTimes, id = `${idPrefix}options`): CibObject =>
     }),
   )
 
-const primitive = (id: string, agent: Values, monitorMs: number, times: PacemakerTimes, parameters?: Values): CibObject => {
+const primitive = (id: string, agent: Values, times: PacemakerTimes, parameters?: Values): CibObject => {
   const timeout = duration(20_000 + times.marginMs)
   const operation = (name: string, intervalMs = 0): string =>
     element('op', { id: `${id}-${name}`, name, interval: intervalMs ? duration(intervalMs) : '0s', timeout })
@@ -62,7 +62,7 @@ const primitive = (id: string, agent: Values, monitorMs: number, times: Pacemake
   return object('resources', 'primitive', id, { class: 'ocf', ...agent }, [
     ...(parameters ? [element('instance_attributes', { id: `${id}-parameters` }, pairs(id, parameters))] : []),
     element('meta_attributes', { id: `${id}-meta` }, pairs(id, meta)),
-    element('operations', {}, [operation('start'), operation('stop'), operation('monitor', monitorMs)]),
+    element('operations', {}, [operation('start'), operation('stop'), operation('monitor', times.monitorMs)]),
   ])
 }
 
@@ -79,7 +79,7 @@ const addressObjects = (address: string, times: PacemakerTimes): CibObject[] => 
   const id = addressId(address)
   const parameters = { ip: address, cidr_netmask: 32, arp_count_refresh: 1 }
   return [
-    primitive(id, { provider: 'heartbeat', type: 'IPaddr2' }, times.monitorMs, times, parameters),
+    primitive(id, { provider: 'heartbeat', type: 'IPaddr2' }, times, parameters),
     object('constraints', 'rsc_colocation', `${id}-with-turn`, { rsc: id, 'with-rsc': turnId, score: 'INFINITY' }),
     // biome-ignore lint/suspicious/noThenProperty: an attribute of Pacemaker
     object('constraints', 'rsc_order', `${id}-after-turn`, { first: turnId, then: id, kind: 'Mandatory' }),
@@ -91,7 +91,7 @@ export const cibObjects = (cluster: Cluster, timing: Timing): CibObject[] => {
   const times = pacemakerTimes(timing)
   return [
     options(times),
-    primitive(turnId, { provider: 'quorate', type: 'turn' }, times.turnMonitorMs, times),
+    primitive(turnId, { provider: 'quorate', type: 'turn' }, times),
     needsProxy(),
     ...entryAddresses(cluster).flatMap((address) => addressObjects(address, times)),
   ]

@@ -23,7 +23,7 @@ import { pacemakerTimes } from './times.js'
 
 const helpers = [quorumWatchUnit, proxyWatchUnit]
 
-const corosyncDropIn = (protection: string): string => `[Unit]
+const corosyncDropIn = (restartMs: number, protection: string): string => `[Unit]
 Wants=quorate-network.service
 After=quorate-network.service
 StartLimitIntervalSec=0
@@ -33,11 +33,11 @@ StartLimitIntervalSec=0
 ExecReload=/usr/sbin/corosync-cfgtool -R
 ExecStopPost=-${turnAgentPath} let-go
 Restart=always
-RestartSec=1s
+RestartSec=${restartMs}ms
 TimeoutStopSec=15
 ${protection}`
 
-const pacemakerDropIn = (protection: string): string => `[Unit]
+const pacemakerDropIn = (restartMs: number, protection: string): string => `[Unit]
 Wants=${helpers.join(' ')}
 Upholds=${helpers.join(' ')}
 # At a shutdown, the address moves while haproxy still answers.
@@ -46,7 +46,9 @@ StartLimitIntervalSec=0
 
 [Service]
 ExecStopPost=-${turnAgentPath} let-go
+ExecStopPost=-${turnAgentPath} stop
 Restart=always
+RestartSec=${restartMs}ms
 # Without fencing, no part of Pacemaker may stay behind, and a stop must not hold up a reboot.
 KillMode=mixed
 SendSIGKILL=yes
@@ -98,6 +100,7 @@ const script = (path: string, name: string): ManagedFile => ({ path, content: gu
 
 export const files: ManagerFiles = {
   render: (cluster, _machine, timing, { lab }) => {
+    const { restartMs } = pacemakerTimes(timing)
     const protection = lab ? '' : 'OOMScoreAdjust=-900\n'
     const helper = (unit: string, description: string, command: string): ManagedFile => ({
       path: `/etc/systemd/system/${unit}`,
@@ -106,8 +109,8 @@ export const files: ManagerFiles = {
     })
     return [
       { path: corosyncConfigPath, content: renderCorosync(cluster, timing), unit: corosyncUnit, action: 'reload' },
-      { path: dropInPath(corosyncUnit), content: corosyncDropIn(protection), unit: corosyncUnit },
-      { path: dropInPath(pacemakerUnit), content: pacemakerDropIn(protection), unit: pacemakerUnit },
+      { path: dropInPath(corosyncUnit), content: corosyncDropIn(restartMs, protection), unit: corosyncUnit },
+      { path: dropInPath(pacemakerUnit), content: pacemakerDropIn(restartMs, protection), unit: pacemakerUnit },
       { path: settingsPath, content: renderSettings(cluster, timing), unit: quorumWatchUnit },
       script(turnAgentPath, 'turn'),
       { ...script(quorumWatchScript, 'quorum-watch'), unit: quorumWatchUnit },

@@ -9,10 +9,10 @@ export interface PacemakerTimes {
   lookMs: number
   /** The holder removes the address if it has seen no token for this time. Longer than the pause that the loss of a standby causes. */
   leaseMs: number
-  /** While a member is missing, the next holder waits this long, so that the lease of the previous one has ended. */
+  /** The address starts no sooner than this after Corosync has lost a member, so that the lease of that member has ended. */
   marginMs: number
-  /** How often Pacemaker asks whether the holder has removed the address by itself. */
-  turnMonitorMs: number
+  /** systemd starts Corosync and Pacemaker again after this time. A member that returned earlier would delay the takeover. */
+  restartMs: number
   /** How often Pacemaker tests the address and announces it again. */
   monitorMs: number
   /** A failure of a resource is forgotten after this time. */
@@ -34,13 +34,14 @@ export const pacemakerTimes = ({ name }: Pick<Timing, 'name'>): PacemakerTimes =
   const tokenMs = tokens[name]
   const consensusMs = (tokenMs * 6) / 5
   const leaseMs = tokenMs + consensusMs + installMs + lookMs
+  const marginMs = lookMs + leaseMs - consensusMs
   return {
     tokenMs,
     consensusMs,
     lookMs,
     leaseMs,
-    marginMs: lookMs + leaseMs - consensusMs,
-    turnMonitorMs: 1000,
+    marginMs,
+    restartMs: tokenMs + consensusMs + marginMs,
     monitorMs: 5000,
     failureTimeoutMs: 30_000,
     deadtimeMs: 2 * tokenMs,
