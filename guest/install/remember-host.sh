@@ -4,7 +4,8 @@
 #   programs   paths of the programs in the bundle. Existing files are copied
 #   settings   kernel settings to record
 #   units      systemd units whose state is recorded
-: "${programs:?}" "${settings:?}" "${units:?}"
+#   written    files that programs of the cluster may write
+: "${programs:?}" "${settings:?}" "${units:?}" "${written?}"
 set -eu
 before=/var/lib/quorate/before
 mkdir -p $before
@@ -15,8 +16,8 @@ if [ ! -e $before/complete ] && [ ! -e /etc/quorate/cluster ]; then
   done
   # shellcheck disable=SC2086 # a list
   sysctl -e $settings > $before/sysctl.conf 2> /dev/null || true
-  # Files that `quorate leave` would delete: those in folders that it empties, and those that kubelet and keepalived write.
-  written='/etc/systemd/logind.conf.d/99-kubelet.conf /etc/iproute2/rt_addrprotos.d/keepalived.conf'
+  # Files that `quorate leave` would delete: those in folders that it empties, and those that kubelet and other programs write.
+  written="/etc/systemd/logind.conf.d/99-kubelet.conf $written"
   # shellcheck disable=SC2086 # a list
   find -H /etc/kubernetes /var/lib/cni $written ! -type d > $before/files 2> /dev/null || true
   [ -z "$(ls -A /var/lib/containerd 2> /dev/null)" ] || echo /var/lib/containerd >> $before/files

@@ -3,8 +3,11 @@
 # interruption, another run continues. Keeps what belongs to the owner of the host, also if it was installed after quorate.
 #   authority   digest of the cluster's CA certificate, or several with spaces. The host must belong to this cluster
 #   programs    paths of the programs in the bundle
+#   balancer_units  services that a load balancer can have
+#   managers    shell text that removes the managers of the virtual IP: guest/virtual-ip/*/leave.sh
+#   written     files that they may have written
 # Requires the functions of guest/leave/containers.sh.
-: "${authority:?}" "${programs:?}"
+: "${authority:?}" "${programs:?}" "${balancer_units:?}" "${managers:?}" "${written?}"
 before=/var/lib/quorate/before
 etc=/etc/systemd/system
 owner=$(sed -n 's/^authority //p' /etc/quorate/cluster 2>/dev/null)
@@ -16,12 +19,14 @@ esac
 [ ! -e $before/removed ] || exit 0
 # Files that were there before quorate, from guest/install/remember-host.sh.
 mkdir -p $before && touch $before/files || exit 1
-# On an adopted host, the keys and static pods from before quorate are those of this cluster. Its former keepalived must not start again: it
-# would not hear the other load balancers, and take the virtual IP.
+# On an adopted host, the keys and static pods from before quorate are those of this cluster. Its former load balancer must not start again: it
+# would not hear the others, and take the virtual IP.
 if [ -e /var/lib/quorate/stamps/adopted ]; then
   own='pki/.*|(admin|super-admin|kubelet|controller-manager|scheduler)\.conf|manifests/(etcd|kube-(apiserver|controller-manager|scheduler))\.yaml'
   sed -Ei "\\#^/etc/kubernetes/($own)\$#d" $before/files || exit 1
-  for record in $before/enabled $before/active; do [ ! -e "$record" ] || sed -Ei '/^(haproxy|nginx|keepalived)\.service$/d' "$record" || exit 1; done
+  for record in $before/enabled $before/active; do
+    for unit in $balancer_units; do [ ! -e "$record" ] || sed -i "/^$unit\$/d" "$record" || exit 1; done
+  done
 fi
 
 # mounts_below FOLDER: prints the mount points below a folder. The kernel lists them without links, and with octal codes for spaces.
@@ -53,18 +58,24 @@ was_there() { grep -qx "$2" "$before/$1" 2>/dev/null; }
 is_ours() { [ -r "$1" ] && IFS= read -r line < "$1" && case $line in '# Written by quorate'*) ;; *) false ;; esac }
 # Units have no mark, but all of quorate's refer to others of its units.
 runs_ours() { grep -qs quorate- "$etc/$1.service"; }
+end_services() {
+  printf '%s\n' "$@" >> $before/replaced
+  for service in "$@"; do
+    systemctl stop "$service"
+    systemctl disable --quiet "$service"
+  done 2>/dev/null
+}
 
 # 1. Services. The watch service stops first, because it would restart the network service. Services of the load balancer stop only if they
 # use a configuration of quorate. The owner may have changed all others since the installation, so only these are restored.
 systemctl stop quorate-network-watch.service 2>/dev/null
 systemctl stop quorate-restart.service 2>/dev/null
 ! runs_ours containerd || echo containerd.service >> $before/replaced
-for unit in haproxy nginx keepalived; do
+eval "$managers"
+for unit in haproxy nginx; do
   for config in "/etc/$unit/$unit.cfg" "/etc/$unit/$unit.conf"; do
     is_ours "$config" || continue
-    echo $unit.service >> $before/replaced
-    systemctl stop $unit.service 2>/dev/null
-    systemctl disable --quiet $unit.service 2>/dev/null
+    end_services $unit.service
     [ $unit != haproxy ] || rm -f /etc/haproxy/shutdown-sessions.lua /etc/haproxy/ca.crt
     rm -f "$config"
   done
@@ -158,9 +169,9 @@ installed=$(cat /usr/local/share/quorate/versions /usr/local/libexec/quorate/nex
 for program in $programs; do ! echo "$installed" | grep -q "^${program##*/} " || rm -f "$program"; done
 empty /usr/local/libexec/quorate /usr/local/share/quorate
 rm -f /etc/containerd/quorate.toml
-# kubelet and keepalived write these files.
-for file in /etc/systemd/logind.conf.d/99-kubelet.conf /etc/iproute2/rt_addrprotos.d/keepalived.conf; do
-  if ! was_there files $file && rm $file 2>/dev/null; then
+# kubelet and the managers of the virtual IP write these files.
+for file in /etc/systemd/logind.conf.d/99-kubelet.conf $written; do
+  if ! was_there files "$file" && rm "$file" 2>/dev/null; then
     rmdir "${file%/*}" 2>/dev/null
     case $file in *kubelet*) systemctl try-reload-or-restart systemd-logind.service ;; esac
   fi

@@ -58,10 +58,10 @@ left=$left$(find $before/containers -type f -printf '%f\n' 2>/dev/null | xargs -
 # 4. Packages with a service that quorate installed, unless the owner uses them: the service runs, a configuration file was changed, or other
 # packages depend on them. Tools stay, because scripts can use them.
 touch $before/packages
-while read -r unit packages; do
-  case $unit in -|nftables.service) continue ;; esac
-  # shellcheck disable=SC2086 # a list
-  systemctl is-active --quiet "$unit" || dpkg --verify $packages | grep -q '^..5.* c /' ||
+while read -r units packages; do
+  case $units in -|nftables.service) continue ;; esac
+  # shellcheck disable=SC2046,SC2086 # lists
+  systemctl is-active --quiet $(echo "$units" | tr , ' ') || dpkg --verify $packages 2>/dev/null | grep -q '^..5.* c /' ||
     DEBIAN_FRONTEND=noninteractive dpkg --purge $packages < /dev/null > /dev/null 2>&1
 done < $before/packages
 

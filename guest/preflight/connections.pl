@@ -3,7 +3,7 @@
 # Runs over SSH.
 #   listen PORT...            listens for 60 s or until it is stopped. Prints "listening" on standard error. Skips ports that are in use
 #   dial ADDRESS:PORT...      prints ADDRESS:PORT and a reason for each failed connection: blocked, refused, unreachable, or stalled if only small
-#                             packets arrive. The port `vrrp` tests the protocol of keepalived
+#                             packets arrive. The port `vrrp` tests that IP protocol, and PORT/udp tests UDP
 use strict;
 use warnings;
 use Errno qw(EINPROGRESS ECONNREFUSED);
@@ -21,6 +21,8 @@ $| = 1;
 
 sub raw { socket(my $socket, PF_INET, SOCK_RAW, $vrrp) or return; return $socket }
 
+sub datagrams { socket(my $socket, PF_INET, SOCK_DGRAM, 0) or return; return $socket }
+
 # A raw socket also returns the IP header.
 sub received {
   my ($socket) = @_;
@@ -30,8 +32,15 @@ sub received {
 
 sub listen_at {
   my $select = IO::Select->new;
-  my $raw;
+  my ($raw, %udp);
   for my $port (@where) {
+    if ($port =~ m{^(\d+)/udp$}) {
+      my $socket = datagrams() or next;
+      bind($socket, pack_sockaddr_in($1, INADDR_ANY)) or next;
+      $udp{ fileno $socket } = 1;
+      $select->add($socket);
+      next;
+    }
     if ($port eq 'vrrp') { $raw = raw() and $select->add($raw); next }
     socket(my $socket, PF_INET, SOCK_STREAM, 0) or next;
     setsockopt($socket, SOL_SOCKET, SO_REUSEADDR, 1);
@@ -44,6 +53,10 @@ sub listen_at {
       if ($raw && $socket == $raw) {
         my ($said, $who) = received($raw);
         send($raw, $answer, 0, pack_sockaddr_in(0, $who)) if $said eq $hello;
+      } elsif ($udp{ fileno $socket }) {
+        # The answer repeats the target, because it may come from another address of this host.
+        my $from = recv($socket, my $said, 2048, 0) or next;
+        send($socket, "$answer $1", 0, $from) if $said =~ /^$hello (\S+)$/;
       } elsif (accept(my $client, $socket)) {
         # This is sent separately, so that a small packet arrives even if large ones are lost.
         syswrite($client, 'quorate');
@@ -54,15 +67,20 @@ sub listen_at {
 }
 
 sub dial {
-  my (%open, %asked, %got);
+  my (%open, %asked, %sent, %got);
   my $select = IO::Select->new;
-  my $raw;
+  my ($raw, $udp);
   for my $target (@where) {
     my ($address, $port) = split /:/, $target;
     my $host = inet_aton($address);
     if ($port eq 'vrrp') {
       if (!$raw) { $raw = raw() or next; $select->add($raw) }
       $asked{$host} = $target;
+      next;
+    }
+    if ($port =~ s{/udp$}{}) {
+      if (!$udp) { $udp = datagrams() or next; $select->add($udp) }
+      $sent{$target} = pack_sockaddr_in($port, $host);
       next;
     }
     socket(my $socket, PF_INET, SOCK_STREAM, 0) or next;
@@ -74,8 +92,9 @@ sub dial {
     $select->add($socket);
   }
   my ($end, $again) = (time + 2.5, 0);
-  while ((%open || %asked) && time < $end) {
-    if (%asked && time >= $again) {
+  while ((%open || %asked || %sent) && time < $end) {
+    if (time >= $again) {
+      send($udp, "$hello $_", 0, $sent{$_}) for keys %sent;
       send($raw, $hello, 0, pack_sockaddr_in(0, $_)) for keys %asked;
       $again = time + 0.5;
     }
@@ -83,6 +102,11 @@ sub dial {
       if ($raw && $socket == $raw) {
         my ($said, $who) = received($raw);
         delete $asked{$who} if $said eq $answer;
+        next;
+      }
+      if ($udp && $socket == $udp) {
+        recv($udp, my $said, 2048, 0) or next;
+        delete $sent{$1} if $said =~ /^$answer (\S+)$/;
         next;
       }
       my $target = $open{ fileno $socket }[1];
@@ -100,7 +124,7 @@ sub dial {
     next if $got{$target} == 0 && getpeername $socket;
     print "$target ", $got{$target} == 0 ? 'blocked' : 'stalled', "\n";
   }
-  print "$_ blocked\n" for values %asked;
+  print "$_ blocked\n" for values(%asked), keys(%sent);
 }
 
 $mode eq 'listen' ? listen_at() : dial();

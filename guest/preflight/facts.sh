@@ -56,10 +56,14 @@ for unit in $units; do systemctl is-active -q "$unit" && echo "active $unit"; do
 for file in $configs; do
   [ -r "$file" ] && IFS= read -r line < "$file" && case $line in '# Written by quorate'*) ;; *) echo "config $file" ;; esac
 done
-ss -Hltnp | while read -r _ _ _ local _ users; do
-  users=${users#*\"}
-  echo "listens $local ${users%%\"*}"
-done
+listeners() {
+  ss -Hlnp "$2" | while read -r _ _ _ local _ users; do
+    users=${users#*\"}
+    echo "$1 $local ${users%%\"*}"
+  done
+}
+listeners listens --tcp
+listeners listens-udp --udp
 if command -v nft > /dev/null; then
   sh -c "$firewall" firewall list | sed 's/^/drops /'
   echo "nft $(nft --version | sed 's/^nftables v\([0-9.]*\).*/\1/')"

@@ -224,6 +224,8 @@ export const problemCodes = {
   'saved-record-too-new': 'Q4053',
   'saved-record-damaged': 'Q4054',
   'service-in-use': 'Q4060',
+  'virtual-ip-manager-in-use': 'Q4640',
+  'update-needs-majority': 'Q4641',
   'address-on-no-interface': 'Q4061',
   'host-lock-lost': 'Q4062',
   'field-cannot-change': 'Q4063',

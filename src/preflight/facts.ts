@@ -37,6 +37,10 @@ export interface HostFacts {
   /** Configuration files that were not written by quorate. */
   foreignConfigs: string[]
   listeners: { address: string; port: number; program: string }[]
+  /** Programs that have a UDP port. */
+  udpListeners?: HostFacts['listeners']
+  /** What shows that the manager of the virtual IP serves the owner of the host. */
+  otherUse?: string
   /** Firewall chains that may drop packets, and to which quorate can add rules. */
   filters: string[]
   /** The version of nft, and its sets and maps with `type`, as TABLE/NAME. Undefined if it is not installed. */
@@ -120,6 +124,8 @@ export const parseHostFacts = (text: string, startedMs: number, endedMs: number)
     activeUnits: all('active'),
     foreignConfigs: all('config'),
     listeners: all('listens').flatMap(listenerOf),
+    ...(lines.has('listens-udp') ? { udpListeners: all('listens-udp').flatMap(listenerOf) } : {}),
+    ...(one('other-use') ? { otherUse: one('other-use') } : {}),
     filters: all('drops'),
     ...(one('nft') ? { nft: { version: one('nft'), typedSets: all('typed-set') } } : {}),
     ...(lines.has('trusts') ? { trusted: one('trusts').split(' ') } : {}),

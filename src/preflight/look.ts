@@ -6,6 +6,7 @@ import { shellQuote } from '../machine/process.js'
 import { type Cluster, etcdMachines, hasVirtualIp, type MachineSpec } from '../model/cluster.js'
 import { guestFile } from '../package.js'
 import { etcdDataDir } from '../render/etcd.js'
+import { managerOn } from '../steps/packaged-programs.js'
 import { entryConfigPaths, entryUnits } from '../steps/units.js'
 import { type HostFacts, parseHostFacts } from './facts.js'
 import { type Connection, connectionsOf } from './ports.js'
@@ -47,8 +48,10 @@ export const lookAtHost = async (
     network: guestFile('preflight/network.pl'),
     firewall: guestFile('services/firewall.sh'),
   })
+  const find = managerOn(cluster, spec)?.packages.otherUse?.find
+  const otherUse = find ? `(\n${guestScript(find)})\n` : ''
   const startedMs = Date.now()
-  const { stdout } = await machine.sh(guestScript('observe/owner.sh') + spaceScript(Object.keys(diskNeeds)) + script, {
+  const { stdout } = await machine.sh(guestScript('observe/owner.sh') + spaceScript(Object.keys(diskNeeds)) + otherUse + script, {
     timeoutMs: answerMs,
     ...(signal ? { signal } : {}),
   })
@@ -89,13 +92,14 @@ const groupBy = <T>(items: readonly T[], key: (item: T) => string): Map<string, 
 export const tryConnections = async (
   cluster: Cluster,
   fleet: Fleet,
-  added: ReadonlySet<string>,
+  added: ReadonlyMap<string, HostFacts>,
   running: ReadonlySet<string>,
 ): Promise<Failure[]> => {
   const isThere = (name: string): boolean => added.has(name) || running.has(name)
   const wanted = connectionsOf(cluster).filter(({ from, to, port }) => {
-    // Running instances of keepalived would log these packets as errors.
+    // Programs that use these protocols do not answer the test, and would log its packets as errors.
     if (port === 'vrrp') return added.has(from) && added.has(to)
+    if (typeof port === 'string' && (!added.has(to) || added.get(to)?.udpListeners?.some((one) => `${one.port}/udp` === port))) return false
     return isThere(from) && isThere(to) && (added.has(from) || added.has(to))
   })
   const stop = new AbortController()

@@ -1,18 +1,10 @@
-import {
-  balancers,
-  type Cluster,
-  controlPlanes,
-  entriesOf,
-  etcdMachines,
-  hasVirtualIp,
-  type MachineSpec,
-  nodes,
-  workers,
-} from '../model/cluster.js'
+import { balancers, type Cluster, controlPlanes, entriesOf, etcdMachines, type MachineSpec, nodes, workers } from '../model/cluster.js'
 import { proxyAlivePort } from '../model/proxy.js'
 import { gossipPort, metricsPort } from '../render/addons/metallb.js'
 import { apiServerPort, nodeLocalPort, proxyPlace } from '../render/endpoint.js'
 import { etcdHealthPort } from '../render/etcd.js'
+import { type Traffic, udpPortsOf } from '../virtual-ip/connections.js'
+import { managerOf } from '../virtual-ip/managers.js'
 
 /** A port on which a program of the cluster listens. */
 export interface NeededPort {
@@ -20,6 +12,8 @@ export interface NeededPort {
   program: string
   /** Set if the program listens only on this address. Another program can then use the same port on another address. */
   address?: string
+  /** Default: TCP. */
+  udp?: boolean
 }
 
 const loopback = '127.0.0.1'
@@ -57,23 +51,30 @@ export const portsOn = (cluster: Cluster, machine: MachineSpec): NeededPort[] =>
       ? [
           ...entriesOf(cluster).map(({ address, port }) => ({ port, program: 'the load balancer', address })),
           { port: proxyAlivePort, program: 'the load balancer', address: loopback },
+          ...udpPortsOf(managerOf(cluster)?.traffic).map((port) => ({
+            port,
+            program: 'the load balancer',
+            address: machine.address,
+            udp: true,
+          })),
         ]
       : []),
     ...(place === 'loopback' ? [{ port: nodeLocalPort, program: 'the load balancer', address: loopback }] : []),
   ]
 }
 
-/** A required connection between two machines. `vrrp` is the protocol of keepalived, which has no ports. */
+/** A required connection between two machines. A number is a TCP port. */
 export interface Connection {
   from: string
   to: string
-  port: number | 'vrrp'
+  port: number | Traffic
 }
 
 /** Returns all connections that the machines of a cluster need. */
 export const connectionsOf = (cluster: Cluster): Connection[] => {
   const between = (sources: readonly MachineSpec[], targets: readonly MachineSpec[], port: Connection['port']): Connection[] =>
     sources.flatMap((from) => targets.filter((to) => to.name !== from.name).map((to) => ({ from: from.name, to: to.name, port })))
+  const manager = managerOf(cluster)
   const planes = controlPlanes(cluster)
   const members = etcdMachines(cluster)
   const withProxy = cluster.machines.filter((m) => proxyPlace(cluster, m))
@@ -82,6 +83,6 @@ export const connectionsOf = (cluster: Cluster): Connection[] => {
     ...between([...new Set([...planes, ...members])], members, 2379),
     ...between(withProxy, planes, apiServerPort),
     ...between(planes, nodes(cluster), kubeletPort),
-    ...(hasVirtualIp(cluster) ? between(balancers(cluster), balancers(cluster), 'vrrp') : []),
+    ...(manager ? between(balancers(cluster), balancers(cluster), manager.traffic) : []),
   ]
 }

@@ -1,14 +1,23 @@
-import type { Cluster, MachineSpec } from '../model/cluster.js'
+import { balancers, type Cluster, type MachineSpec } from '../model/cluster.js'
 import { guestFile } from '../package.js'
+import { udpPortsOf } from '../virtual-ip/connections.js'
+import { managerOf } from '../virtual-ip/managers.js'
 
 type Ports = NonNullable<Cluster['firewall']>['ports']
 
 export const firewallPortsOn = ({ firewall }: Cluster, machine: MachineSpec): Ports =>
   (firewall?.ports ?? []).filter(({ roles }) => roles?.some((role) => machine.roles.includes(role)) ?? true)
 
+/** The user's ports, and those that balancers use among themselves. Like all machines, a new balancer is a permitted source before it starts. */
+const furtherPortsOn = (cluster: Cluster, machine: MachineSpec): Ports => {
+  const ports = balancers(cluster).some(({ name }) => name === machine.name) ? udpPortsOf(managerOf(cluster)?.traffic) : []
+  const from = cluster.machines.map(({ address }) => address).join(',')
+  return [...firewallPortsOn(cluster, machine), ...ports.map((port) => ({ port, protocol: 'udp' as const, from: [from] }))]
+}
+
 /** MORE_PORTS of guest/services/firewall.sh, quoted for systemd and the shell. */
 export const morePorts = (cluster: Cluster, machine: MachineSpec): Record<string, string> => {
-  const entries = firewallPortsOn(cluster, machine).flatMap(({ port, protocol = 'tcp', from = ['cluster'] }) => {
+  const entries = furtherPortsOn(cluster, machine).flatMap(({ port, protocol = 'tcp', from = ['cluster'] }) => {
     // iptables reads a leading zero as octal, and nftables rejects a range of one port.
     const ports = [...new Set(String(port).split('-').map(Number))].join('-')
     return from.map((source) => `${protocol}:${ports}:${source}`)
@@ -19,5 +28,5 @@ export const morePorts = (cluster: Cluster, machine: MachineSpec): Record<string
 /** Only machines with further ports get the parts of the script for them. Another script would restart the network service of all others. */
 export const firewallScript = (cluster: Cluster, machine: MachineSpec): string => {
   const script = guestFile('services/firewall.sh')
-  return firewallPortsOn(cluster, machine).length > 0 ? script : script.replace(/^ *# begin MORE_PORTS.*?# end MORE_PORTS\n/gms, '')
+  return furtherPortsOn(cluster, machine).length > 0 ? script : script.replace(/^ *# begin MORE_PORTS.*?# end MORE_PORTS\n/gms, '')
 }

@@ -1,18 +1,15 @@
 import { guestScript } from '../machine/guest-script.js'
 import { pick } from '../machine/ssh-fleet.js'
-import { type ProblemError, problemError } from '../model/problem.js'
+import { balancers } from '../model/cluster.js'
+import { type Problem, ProblemError, problem, problemError } from '../model/problem.js'
+import { proxyIn } from '../model/proxy.js'
 import { othersWithKeepalived } from './balancer.js'
 import type { StepContext } from './context.js'
 import { type NewerVersion, updateText } from './newer-version.js'
+import { managerOn } from './packaged-programs.js'
 import type { StepWork } from './step.js'
-import { entryUnitsOf } from './units.js'
 
-/** Debian packages of each service of a load balancer. */
-const packagesOf: Readonly<Record<string, string>> = {
-  haproxy: 'haproxy',
-  nginx: 'nginx nginx-common nginx-light libnginx-mod-stream',
-  keepalived: 'keepalived',
-}
+const packagesOf = { haproxy: 'haproxy', nginx: 'nginx nginx-common nginx-light libnginx-mod-stream' }
 
 /** Installs the packages. A second command waits for it. */
 const unit = 'quorate-update-packages'
@@ -42,23 +39,43 @@ export const parsePackageUpdate = (text: string): PackageUpdate => {
   return found
 }
 
-const servicesOn = ({ cluster }: StepContext, machine: string): string[] =>
-  entryUnitsOf(cluster, pick(cluster.machines, machine)).map((one) => one.replace('.service', ''))
+const managerAt = ({ cluster }: StepContext, machine: string) => managerOn(cluster, pick(cluster.machines, machine))
 
 const parametersFor = (ctx: StepContext, machine: string) => {
-  const services = servicesOn(ctx, machine)
-  return { services: services.join(' '), packages: services.map((one) => packagesOf[one]).join(' ') }
+  const [proxy, manager] = [proxyIn(ctx.cluster), managerAt(ctx, machine)]
+  const services = Object.entries(manager?.files.programs ?? {}).map(([unit, path]) => `${unit.replace('.service', '')}:${path}`)
+  return {
+    services: [`${proxy}:/usr/sbin/${proxy}`, ...services].join(' '),
+    packages: [packagesOf[proxy], ...(manager?.packages.names ?? [])].join(' ').replaceAll('|', ' '),
+    sources: manager?.packages.sources.join(' ') ?? '',
+  }
 }
 
 const failed = (machine: string, stderr: string): ProblemError =>
   problemError('packages-not-updated', { output: stderr.trim().slice(-600) }, { machine })
 
-/** Asks apt for newer versions of the packages of a load balancer. `refresh` reads the package lists first. Throws packages-not-updated. */
-export const findPackageUpdate = async (ctx: StepContext, machine: string, refresh: boolean): Promise<PackageUpdate> => {
+const askApt = async (ctx: StepContext, machine: string, refresh: boolean): Promise<string> => {
   const script = guestScript('install/newer-packages.sh', { ...parametersFor(ctx, machine), refresh: refresh ? 'yes' : '', unit })
   const { exit, stdout, stderr } = await ctx.fleet.machine(machine).sh(script, { timeoutMs: lookMs, allowFailure: true })
   if (exit !== 0) throw failed(machine, stderr)
-  return parsePackageUpdate(stdout)
+  return stdout
+}
+
+/** Asks apt for newer versions of the packages of a load balancer. `refresh` reads the package lists first. Throws packages-not-updated. */
+export const findPackageUpdate = async (ctx: StepContext, machine: string, refresh: boolean): Promise<PackageUpdate> =>
+  parsePackageUpdate(await askApt(ctx, machine, refresh))
+
+/**
+ * The units that stop during the update. A manager that can hold the address alone continues if no other balancer runs. One that needs a
+ * majority would lose it.
+ */
+const handOver = async (ctx: StepContext, machine: string): Promise<{ units: readonly string[]; problem?: Problem }> => {
+  const manager = managerAt(ctx, machine)
+  if (!manager) return { units: [] }
+  const [needed, others] = [manager.needed(balancers(ctx.cluster).length), await othersWithKeepalived(ctx, machine)]
+  if (others.length >= needed) return { units: manager.units }
+  if (needed === 1) return { units: [] }
+  return { units: [], problem: problem('update-needs-majority', { manager: manager.title, needed, others: others.length }, { machine }) }
 }
 
 /** Installs newer packages of a load balancer, after another one has taken the virtual IP. */
@@ -66,19 +83,22 @@ export const updateBalancerPackages: StepWork = {
   observe: async (ctx, machine) => {
     const { packages, unfinished } = await findPackageUpdate(ctx, machine, false)
     const reason = updateText(packages, unfinished)
-    return reason === '' ? { state: 'done' } : { state: 'todo', reason, interrupts: ['entry'] }
+    if (reason === '') return { state: 'done' }
+    const refusal = (await handOver(ctx, machine)).problem
+    return refusal ? { state: 'blocked', problem: refusal } : { state: 'todo', reason, interrupts: ['entry'] }
   },
   run: async (ctx, machine) => {
     const { services, packages } = parametersFor(ctx, machine)
-    const newer = (await findPackageUpdate(ctx, machine, false)).packages.map(({ name }) => name)
+    const said = await askApt(ctx, machine, false)
+    const newer = parsePackageUpdate(said).packages.map(({ name }) => name)
+    const own = new Set([...packages.split(' '), ...(said.match(/(?<=^Part )\S+/gm) ?? [])])
+    const { units, problem: refusal } = await handOver(ctx, machine)
+    if (refusal) throw new ProblemError(refusal)
     const script = guestScript('install/update-balancer.sh', {
       services,
       // apt would mark other packages, which these depend on, as installed by hand.
-      packages: packages
-        .split(' ')
-        .filter((name) => newer.includes(name))
-        .join(' '),
-      hand_over: (await othersWithKeepalived(ctx, machine)).length > 0 ? 'yes' : '',
+      packages: [...own].filter((name) => newer.includes(name)).join(' '),
+      hand_over: units.join(' '),
     })
     const target = ctx.fleet.machine(machine)
     const { exit, stderr } = await target.sh(guestScript('install/run-unit.sh', { unit, script }), {

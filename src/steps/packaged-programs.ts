@@ -13,6 +13,9 @@ export const installingMark = '/var/lib/quorate/new-services'
 /** Debian's paths of the programs that a load balancer can have. */
 export const entryPrograms = ['/usr/sbin/haproxy', '/usr/sbin/nginx', ...managers.flatMap(({ packages }) => packages.programs)]
 
+/** Files that managers of the virtual IP write. `quorate leave` deletes those that a host did not have before. */
+export const filesOfManagers = managers.flatMap(({ packages }) => packages.writes)
+
 /** Undefined for a machine that cannot hold the virtual IP. */
 export const managerOn = (cluster: Cluster, machine: MachineSpec): VirtualIpManager | undefined =>
   proxyPlace(cluster, machine) === 'virtual-ip' ? managerOf(cluster) : undefined

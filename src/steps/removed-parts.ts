@@ -6,6 +6,7 @@ import type { MachineFacts } from '../model/observed.js'
 import type { Interrupted } from '../model/plan.js'
 import { problemError } from '../model/problem.js'
 import type { StepContext } from './context.js'
+import { withFreeManager } from './other-use.js'
 import { type BundlePart, bundlePartOf, installPrograms, isNode, keepsProgram, mixedStamp, uploadPrograms } from './programs.js'
 import { stampPath } from './stamp.js'
 import { staticPods } from './static-pods/files.js'
@@ -53,7 +54,7 @@ const removedParts = async (ctx: StepContext, machine: string): Promise<string[]
 }
 
 /** Like `uploadPrograms`, and also uploads the programs and images that somebody has removed. */
-export const uploadBundle: StepWork = {
+const uploadParts: StepWork = {
   observe: async (ctx, machine) => {
     const seen = await uploadPrograms.observe(ctx, machine)
     const removed = seen.state === 'done' ? await removedParts(ctx, machine) : []
@@ -75,6 +76,8 @@ export const uploadBundle: StepWork = {
     await uploadPrograms.run(ctx, machine)
   },
 }
+
+export const uploadBundle = withFreeManager(uploadParts)
 
 /** A service that outlived its program restarts when the program is back. */
 const interruptedByReturn = (ctx: StepContext, facts: MachineFacts): Interrupted[] => {

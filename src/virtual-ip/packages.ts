@@ -1,7 +1,22 @@
-/** The Debian packages of a manager. Only balancers get them. */
+/** The Debian packages of a manager, and how they share a host with its owner. Only balancers get them. */
 export interface Packages {
   /** Paths that exist when the packages are installed. */
   programs: readonly string[]
   /** `A|B` = the first that the distribution has. The last one is that of Debian. */
   names: readonly string[]
+  /** Source packages whose installed parts are updated together with them. */
+  sources: readonly string[]
+  /** Services of other packages that Debian would start with them. They stay off. */
+  unusedUnits: readonly string[]
+  /** Files that the programs write outside of their own folders. */
+  writes: readonly string[]
+  /** Script in guest/ that stops the manager and deletes its files, if they belong to quorate. A part of guest/leave/remove-cluster.sh. */
+  leave: string
+  /** For programs that can serve only one purpose on a host, whether they run or not. Both are scripts in guest/. */
+  otherUse?: {
+    /** Changes nothing. Prints `other-use SIGN` if the programs serve the owner, or `idle` if they only have Debian's defaults. */
+    find: string
+    /** Makes idle programs like newly installed ones. */
+    free: string
+  }
 }

@@ -8,10 +8,12 @@ import { type Cache, openCache } from '../../src/bundle/cache.js'
 import { ensureBundle } from '../../src/bundle/ensure.js'
 import { exportBundle } from '../../src/bundle/export.js'
 import { importBundle } from '../../src/bundle/import.js'
+import { labPackages, labPackagesLabel } from '../../src/bundle/lab-packages.js'
 import { labRootfs, labRootfsLabels } from '../../src/bundle/lab-rootfs.js'
 import { listBundle } from '../../src/bundle/list.js'
 import { readyBundles } from '../../src/bundle/ready.js'
 import { verifyObjects } from '../../src/bundle/verify.js'
+import { pacemaker } from '../../src/virtual-ip/pacemaker/manager.js'
 import '../compile.js'
 import { tinyBundle, tinyPins } from './tiny.js'
 
@@ -75,6 +77,13 @@ describe('export and import', () => {
     await importBundle(archive, { cache: other(), pinsDir, emit })
     const root = await labRootfs(await ready(other()), 'debian-13', { emit, cache: other(), dir: pinsDir })
     expect([root, await readFile(join(root, 'version'), 'utf8')]).toEqual([join(other().place(label), 'root'), '13'])
+  })
+
+  it("transfer Debian's packages for Pacemaker, so that such a lab needs no package source", async () => {
+    await cache.produce(labPackagesLabel('bookworm', pacemaker.packages), (to) => writeFile(join(to, 'packages.tar'), 'packages'))
+    await exportBundle(archive, { cache, pinsDir, emit })
+    await importBundle(archive, { cache: other(), pinsDir, emit })
+    expect(await readFile(await labPackages('bookworm', pacemaker.packages, { emit, cache: other() }), 'utf8')).toBe('packages')
   })
 
   it('can be repeated without changing existing files', async () => {

@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import {
   chmodSync,
   existsSync,
@@ -16,11 +17,17 @@ import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { installedPrograms } from '../../src/bundle/pins.js'
 import { guestScript } from '../../src/machine/guest-script.js'
+import { removalScript } from '../../src/operate/reconcile/remove-cluster.js'
 import { mayMount } from '../machine/may-mount.js'
 
 const parameters = { programs: installedPrograms().join(' ') }
-const install = guestScript('install/remember-host.sh', { ...parameters, settings: 'x', units: 'haproxy.service containerd.service' })
-const remove = guestScript('leave/remove-cluster.sh', { ...parameters, authority: 'ours' }, 'leave/containers.sh')
+const install = guestScript('install/remember-host.sh', {
+  ...parameters,
+  settings: 'x',
+  written: '',
+  units: 'haproxy.service containerd.service',
+})
+const remove = removalScript(['ours'])
 const restore = guestScript('leave/restore-host.sh')
 
 /** Programs that would change this computer. Running services are files in /run/active. */
@@ -301,6 +308,57 @@ describe.runIf(mayMount())('a host that a cluster leaves', () => {
     expect(run(restore)).toBe(0)
     expect(read('etc/hosts')).toBe('127.0.0.1 localhost\n')
     expect(statSync(at('etc/hosts')).mode & 0o777).toBe(0o644)
+  })
+
+  describe('with Pacemaker', () => {
+    const [config, key, cib] = ['etc/corosync/corosync.conf', 'etc/corosync/authkey', 'var/lib/pacemaker/cib/cib.xml']
+    const ours = '# Written by quorate\n  cluster_name: quorate-prod\n'
+    const running = ['corosync', 'pacemaker'].map((name) => `run/active/${name}.service`)
+    const find = (): string | undefined => {
+      expect(run(`(\n${guestScript('virtual-ip/pacemaker/other-use.sh')}) > /run/found`)).toBe(0)
+      return read('run/found')?.trim()
+    }
+    beforeEach(() => {
+      write(config, 'of Debian')
+      write('run/bin/dpkg-query', `#!/bin/sh\necho " /${config} ${createHash('md5').update('of Debian').digest('hex')}"`, 0o755)
+    })
+
+    it.each<[string, Record<string, string>, RegExp]>([
+      ['free after an installation', {}, /^$/],
+      ['idle with the defaults of Debian', { 'run/active/corosync.service': '', [cib]: '<resources/>' }, /^idle$/],
+      ['in use with another configuration, even if it is stopped', { [config]: 'cluster_name: db' }, /^other-use .*corosync.conf/],
+      ['in use with a resource on one node', { [cib]: '<primitive class="ocf" id="db"/>' }, /^other-use .*has resources/],
+      ['in use as a remote node', { 'run/active/pacemaker_remote.service': '' }, /^other-use pacemaker_remote/],
+      ['in use with a key on a new host', { [key]: 'x' }, /^other-use .*authkey/],
+      ['part of the cluster, even with further resources', { [config]: ours, [cib]: '<primitive id="db"/>' }, /^$/],
+      ['part of the cluster after an edit', { [config]: 'cluster_name: quorate-prod', [`var/lib/quorate/written/${config}`]: ours }, /^$/],
+      ['in use with another cluster name', { [config]: 'cluster_name: db', [`var/lib/quorate/written/${config}`]: ours }, /^other-use/],
+    ])('is %s', (_, files, said) => {
+      for (const [path, text] of Object.entries(files)) write(path, text)
+      expect(find()).toMatch(said)
+    })
+
+    it('loses key and CIB, and gets the idle cluster of Debian back', () => {
+      write(cib, 'of one node')
+      for (const path of running) write(path, '')
+      for (const name of ['corosync', 'pacemaker']) write(`etc/systemd/system/${name}.service`, unit(name))
+      joinCluster()
+      expect(run(guestScript('virtual-ip/pacemaker/free.sh'))).toBe(0)
+      expect(find()).toBe('')
+      write(`${config}.before-quorate`, 'of Debian')
+      for (const path of [config, key, cib, ...running]) write(path, ours)
+      expect([run(remove), run(restore)]).toEqual([0, 0])
+      expect([config, key, cib].map(read)).toEqual(['of Debian', undefined, 'of one node'])
+      for (const path of running) expect(read(path), path).toBe('')
+    })
+
+    it('keeps the cluster of its owner, also one that replaced ours', () => {
+      joinCluster()
+      write(`var/lib/quorate/written/${config}`, ours)
+      for (const path of [config, key, cib, ...running]) write(path, 'of the owner')
+      expect([run(remove), run(restore)]).toEqual([0, 0])
+      for (const path of [config, key, cib, ...running]) expect(read(path), path).toBe('of the owner')
+    })
   })
 
   it('keeps packages that its owner uses', () => {

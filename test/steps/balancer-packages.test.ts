@@ -7,6 +7,7 @@ import { fakeFleet } from '../../src/machine/fake.js'
 import { guestScript } from '../../src/machine/guest-script.js'
 import { parsePackageUpdate, updateBalancerPackages } from '../../src/steps/balancer-packages.js'
 import type { StepContext } from '../../src/steps/context.js'
+import { entryConfigPaths } from '../../src/steps/units.js'
 import { keepalivedConfigPath } from '../../src/virtual-ip/keepalived/config.js'
 import { stacked } from '../render/clusters.js'
 
@@ -39,7 +40,38 @@ it('installs only packages of the load balancer with a newer version, not what t
   await updateBalancerPackages.run({ cluster, fleet: { machine }, facts, forget: () => {} } as unknown as StepContext, 'lb-1')
   const script = fakes.get('lb-1')?.scripts.at(-1) ?? ''
   expect(script).toMatch(/^packages=.*nginx libnginx-mod-stream'/m)
-  expect(script).toMatch(/^hand_over=yes$/m)
+  expect(script).toMatch(/^hand_over=keepalived.service$/m)
+})
+
+describe('an update of Pacemaker', () => {
+  const base = stacked()
+  const machines = [1, 2, 3].map((n) => ({ name: `lb-${n}`, address: `10.99.0.${n}`, roles: ['balancer' as const] }))
+  const cluster = { ...base, machines, balancer: 'haproxy-pacemaker' as const }
+  const stdout = 'Part libknet1\nPart libqb100\nInst libknet1 [1] (2 Debian [amd64])\nInst libc6 [1] (2 Debian [amd64])\n'
+  const withStopped = (stopped: string) => {
+    const { machine, fakes } = fakeFleet(machines, (script) => (script.includes('newer-packages.sh') ? { stdout } : {}))
+    const facts = async (name: string) => ({
+      reachable: true,
+      units: { 'corosync.service': 'active', 'pacemaker.service': name === stopped ? 'failed' : 'active' },
+      written: entryConfigPaths,
+    })
+    const ctx = { cluster, fleet: { machine }, facts, forget: () => {} } as unknown as StepContext
+    return { ctx, updates: () => fakes.get('lb-1')?.scripts.filter((one) => one.includes('update-balancer.sh')) ?? [] }
+  }
+
+  it('includes its libraries, and stops both services', async () => {
+    const { ctx, updates } = withStopped('')
+    await updateBalancerPackages.run(ctx, 'lb-1')
+    expect(updates()[0]).toMatch(/^packages=libknet1$/m)
+    expect(updates()[0]).toMatch(/^hand_over=.*corosync.service pacemaker.service/m)
+  })
+
+  it('is refused if the other balancers are no majority', async () => {
+    const { ctx, updates } = withStopped('lb-3')
+    expect(await updateBalancerPackages.observe(ctx, 'lb-1')).toMatchObject({ state: 'blocked', problem: { code: 'Q4641' } })
+    await expect(updateBalancerPackages.run(ctx, 'lb-1')).rejects.toMatchObject({ problem: { code: 'Q4641' } })
+    expect(updates()).toEqual([])
+  })
 })
 
 /** Runs the scripts on a host whose apt, dpkg and systemd only record their arguments. */
@@ -51,7 +83,12 @@ describe('an update of the packages of a load balancer', () => {
   }
   const run = (path: string, parameters: Record<string, string>): { exit: number; calls: string[]; stderr: string } => {
     writeFileSync(join(dir, 'log'), '')
-    const input = guestScript(path, { packages: 'haproxy keepalived', services: 'haproxy keepalived', ...parameters })
+    const input = guestScript(path, {
+      packages: 'haproxy keepalived',
+      sources: '',
+      services: 'haproxy:/usr/sbin/haproxy keepalived:/usr/sbin/keepalived',
+      ...parameters,
+    })
     let [exit, stderr] = [0, '']
     try {
       execFileSync('/bin/sh', [], { input, env: { PATH: `${dir}:/usr/bin:/bin` }, stdio: 'pipe' })
@@ -77,7 +114,7 @@ describe('an update of the packages of a load balancer', () => {
 
   const [stop, start] = ['stop', 'start'].map((verb) => `systemctl ${verb} keepalived.service`)
   it('begins when the packages are there and another load balancer has the virtual IP', () => {
-    expect(update('yes')).toMatchObject({ exit: 0, calls: ['download', stop, 'install', start] })
+    expect(update('keepalived.service')).toMatchObject({ exit: 0, calls: ['download', stop, 'install', start] })
   })
 
   it('keeps the virtual IP if there is no other load balancer', () => {
@@ -86,12 +123,12 @@ describe('an update of the packages of a load balancer', () => {
 
   it('interrupts nothing if the packages cannot be downloaded', () => {
     program('apt-get', 'exit 100')
-    expect(update('yes')).toMatchObject({ exit: 100, calls: ['download'] })
+    expect(update('keepalived.service')).toMatchObject({ exit: 100, calls: ['download'] })
   })
 
   it('starts keepalived again if the installation fails', () => {
     program('apt-get', 'case "$*" in *--download-only*) ;; *) exit 100 ;; esac')
-    expect(update('yes')).toMatchObject({ exit: 100, calls: ['download', stop, 'install', start] })
+    expect(update('keepalived.service')).toMatchObject({ exit: 100, calls: ['download', stop, 'install', start] })
   })
 
   it('is refused before any change if a package is on hold', () => {

@@ -38,7 +38,7 @@ export const upgrade = defineCommand({
     { run: 'quorate upgrade --dry-run', why: 'see the order, the restarts and the predicted outage' },
     { run: 'quorate upgrade --to v1.37.3 prod.yaml', why: 'upgrade a cluster' },
     { run: 'quorate upgrade --back prod.yaml', why: 'return to the previous version' },
-    { run: 'quorate upgrade --only balancers prod.yaml', why: 'install newer Debian packages of haproxy and keepalived' },
+    { run: 'quorate upgrade --only balancers prod.yaml', why: 'install newer Debian packages of the load balancers' },
   ],
   changes: 'spec.kubernetesVersion in the cluster file, and programs, images and services on the machines in it.',
   exits: [0, 1, 2, 4, 5, 130],

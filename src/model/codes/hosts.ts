@@ -14,11 +14,32 @@ If you stop the service, quorate replaces its configuration and keeps the old fi
 .before-quorate.`,
     exit: 1,
   },
+  'virtual-ip-manager-in-use': {
+    title: 'Cluster manager in use',
+    message: '{manager} on this machine serves another purpose: {sign}',
+    remedy: 'give the role balancer to another machine, or keep the virtual IP with another value of spec.balancer',
+    explain: `A host can belong to only one cluster of Corosync and Pacemaker. quorate does not join or replace an existing one, even if
+it is stopped, because its resources would be lost. It has changed nothing on this host.
+
+If that cluster is no longer needed, remove the host from it, and run there: apt-get purge corosync pacemaker pacemaker-common.
+Then delete /etc/corosync/authkey.
+
+The configuration from Debian's package, with one node and no resources, does not count as another purpose.`,
+    exit: 1,
+  },
+  'update-needs-majority': {
+    title: 'Too few balancers for an update',
+    message: '{manager} needs {needed} balancers, and runs on {others} besides {machine}',
+    remedy: 'repair the other balancers with {apply}, then run the same command again',
+    explain:
+      'An update restarts the programs that move the virtual IP. If too few balancers remain meanwhile, none of them has the address.',
+    exit: 1,
+  },
   'address-on-no-interface': {
     title: 'Address on no interface',
     message: 'no network interface of this machine has the address {address}',
     remedy: 'compare with the output of: ip -4 address show; then correct the address of {machine} in the file',
-    explain: `keepalived adds the virtual IP to the interface that has the address of the machine. An address that a router
+    explain: `A balancer adds the virtual IP to the interface that has the address of the machine. An address that a router
 translates, such as a floating IP of a cloud, is on no interface. In that case, use the cloud's load balancer
 (balancer: external) or balancer: node-local.`,
     exit: 1,

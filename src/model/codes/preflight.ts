@@ -96,7 +96,7 @@ quorate measured up to 300 records in less than a second, before the cluster was
   'port-in-use': {
     title: 'Port in use',
     message: 'port {port}, which {program} needs, is used by {by}',
-    remedy: 'stop that program or give it another port. To find it, run on {machine}: ss -ltnp sport = :{port}',
+    remedy: 'stop that program or give it another port. To find it, run on {machine}: ss -ltunp sport = :{port}',
     explain: 'All machines of a cluster use the same ports, and you cannot change the ports of Kubernetes and etcd.',
     exit: 1,
   },

@@ -85,7 +85,7 @@ export const inspectHosts = async (
   for (const name of late) facts.delete(name)
   const members = new Set([...known, ...late])
   await acceptOwnData({ cluster, fleet }, facts, members)
-  const failures = await tryConnections(cluster, fleet, new Set(facts.keys()), members)
+  const failures = await tryConnections(cluster, fleet, facts, members)
   // In the order of the file.
   const inOrder = new Map(cluster.machines.flatMap(({ name }) => (facts.has(name) ? [[name, facts.get(name) as HostFacts]] : [])))
   const problems = [

@@ -6,8 +6,9 @@ import type { Machine } from '../../machine/machine.js'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
 import { proxyIn } from '../../model/proxy.js'
-import { installingMark, managerOn } from '../../steps/packaged-programs.js'
+import { filesOfManagers, installingMark, managerOn } from '../../steps/packaged-programs.js'
 import { entryUnits } from '../../steps/units.js'
+import type { VirtualIpManager } from '../../virtual-ip/manager.js'
 import type { Packages } from '../../virtual-ip/packages.js'
 
 /** Debian packages of control planes, balancers and workers: a program, its service, and the packages. The names are the same on Ubuntu. */
@@ -28,12 +29,15 @@ const packages: readonly string[] = [
 const agePackage = 'age - age'
 const nginxPackages = 'nginx nginx.service nginx-light libnginx-mod-stream'
 
+const lineOf = ({ units, packages: { programs, unusedUnits, names } }: VirtualIpManager): string =>
+  [programs.join(','), [...units, ...unusedUnits].join(','), ...names].join(' ')
+
 const packagesFor = (cluster: Cluster, machine: MachineSpec): string[] => {
   const manager = managerOn(cluster, machine)
   return [
     ...packages,
     ...(proxyIn(cluster) === 'nginx' ? [nginxPackages] : []),
-    ...(manager ? [[manager.packages.programs.join(','), manager.units.join(','), ...manager.packages.names].join(' ')] : []),
+    ...(manager ? [lineOf(manager)] : []),
     ...(cluster.backup ? [agePackage] : []),
   ]
 }
@@ -83,6 +87,7 @@ export const installPackages = async (
     guestScript('install/remember-host.sh', {
       programs: installedPrograms().join(' '),
       settings: settings.join(' '),
+      written: filesOfManagers.join(' '),
       units: [...entryUnits, 'containerd.service'].join(' '),
     }) + guestScript('install/packages.sh', { wanted: packagesFor(cluster, spec).join('\n'), archive })
   await machine.sh(script, { timeoutMs: 600_000 })

@@ -1,11 +1,28 @@
 import { installedPrograms } from '../../bundle/pins.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
+import { guestFile } from '../../package.js'
+import { filesOfManagers } from '../../steps/packaged-programs.js'
+import { entryUnits } from '../../steps/units.js'
+import { managers } from '../../virtual-ip/managers.js'
+
+/** Deletes all parts of the cluster with one of these authorities. An earlier file of the cluster may have had another manager. */
+export const removalScript = (authorities: readonly string[]): string =>
+  guestScript(
+    'leave/remove-cluster.sh',
+    {
+      authority: authorities.join(' ') || 'none',
+      programs: installedPrograms().join(' '),
+      balancer_units: entryUnits.join(' '),
+      managers: managers.map(({ packages }) => guestFile(packages.leave)).join('\n'),
+      written: filesOfManagers.join(' '),
+    },
+    'leave/containers.sh',
+  )
 
 /** Removes all parts of a cluster from a host, and restores the previous state. `authorities` identifies the cluster. */
 export const removeCluster = async (machine: Machine, authorities: readonly string[]): Promise<void> => {
-  const parameters = { authority: authorities.join(' ') || 'none', programs: installedPrograms().join(' ') }
-  await machine.sh(guestScript('leave/remove-cluster.sh', parameters, 'leave/containers.sh'), { timeoutMs: 600_000 })
+  await machine.sh(removalScript(authorities), { timeoutMs: 600_000 })
   await machine.sh(guestScript('leave/restore-host.sh'), { timeoutMs: 600_000 })
 }
 

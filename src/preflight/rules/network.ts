@@ -1,6 +1,7 @@
 import { balancers, type Cluster, hasVirtualIp, machineSubnets, nodes } from '../../model/cluster.js'
 import { carries } from '../../observe/machine-facts.js'
 import { firewallPortsOn } from '../../render/firewall-ports.js'
+import { entryUnitsOf } from '../../steps/units.js'
 import type { HostFacts } from '../facts.js'
 import { type NeededPort, portsOn } from '../ports.js'
 import { error, type Rule, warning } from '../rule.js'
@@ -13,10 +14,14 @@ const collides = (needed: NeededPort, address: string): boolean =>
 
 export const ports: Rule = (subject) => {
   const { cluster, machine, facts } = subject
-  // haproxy, nginx and keepalived are covered by another rule.
-  const ours = ['haproxy', 'nginx', 'keepalived']
+  // The services of a load balancer are covered by other rules.
+  const ours = entryUnitsOf(cluster, machine)
+    .concat('haproxy', 'nginx')
+    .map((unit) => unit.replace('.service', ''))
   const taken = portsOn(cluster, machine).flatMap((needed) => {
-    const found = facts.listeners.find((one) => one.port === needed.port && collides(needed, one.address))
+    const found = (needed.udp ? facts.udpListeners : facts.listeners)?.find(
+      (one) => one.port === needed.port && collides(needed, one.address),
+    )
     return found && !ours.includes(found.program) ? [{ ...needed, by: found.program || 'another program' }] : []
   })
   return taken.map(({ port, program, by }) => error(subject, 'port-in-use', { port, program, by }))

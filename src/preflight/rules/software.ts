@@ -1,17 +1,21 @@
 import { nodes } from '../../model/cluster.js'
 import { cniConfigPath } from '../../render/cni.js'
+import { inOtherUse } from '../../steps/other-use.js'
+import { managerOn } from '../../steps/packaged-programs.js'
 import { occupiedUnits } from '../../steps/units.js'
 import { error, type Rule, warning } from '../rule.js'
 
 /** The load balancer of the cluster cannot share its service with another configuration. */
 export const services: Rule = (subject) => {
   const { cluster, machine, facts } = subject
+  const manager = managerOn(cluster, machine)
+  const ofManager = manager && facts.otherUse ? [inOtherUse(manager, facts.otherUse, machine.name)] : []
   const units = occupiedUnits(cluster, machine, {
     units: Object.fromEntries(facts.activeUnits.map((unit) => [unit, 'active'])),
     files: Object.fromEntries(facts.foreignConfigs.map((path) => [path, 'present'])),
     written: [],
   })
-  return units.length === 0 ? [] : [error(subject, 'service-in-use', { units: units.join(' and ') })]
+  return units.length === 0 ? ofManager : [...ofManager, error(subject, 'service-in-use', { units: units.join(' and ') })]
 }
 
 const cniFolder = cniConfigPath.replace(/[^/]*$/, '')

@@ -3,4 +3,8 @@ import type { Packages } from '../packages.js'
 export const packages: Packages = {
   programs: ['/usr/sbin/keepalived'],
   names: ['keepalived'],
+  sources: [],
+  unusedUnits: [],
+  writes: ['/etc/iproute2/rt_addrprotos.d/keepalived.conf'],
+  leave: 'virtual-ip/keepalived/leave.sh',
 }

@@ -3,6 +3,7 @@ import type { VirtualIpManager } from '../manager.js'
 import { facts } from './facts.js'
 import { faults } from './faults.js'
 import { files } from './files.js'
+import { corosyncPort } from './names.js'
 import { outages } from './outages.js'
 import { packages } from './packages.js'
 import { rules } from './rules.js'
@@ -17,7 +18,7 @@ export const pacemaker: VirtualIpManager = {
   facts,
   checks: { repair: 'crm_mon -1 --include=bans,failcounts' },
   packages,
-  traffic: '5405/udp',
+  traffic: `${corosyncPort}/udp`,
   files,
   outages,
   faults,

@@ -3,7 +3,7 @@ import { updateText } from '../../../steps/newer-version.js'
 import { entryUnitsOf } from '../../../steps/units.js'
 import type { FindUpdate } from './component-update.js'
 
-/** Newer Debian packages of haproxy or nginx, and of keepalived. */
+/** Newer Debian packages of haproxy or nginx, and of the manager of the virtual IP. */
 export const findBalancerUpdate: FindUpdate = async ({ cluster, ctx }) => {
   const machines = cluster.machines.filter((machine) => entryUnitsOf(cluster, machine).length > 0).map(({ name }) => name)
   const found = await Promise.all(machines.map((machine) => findPackageUpdate(ctx, machine, true)))
