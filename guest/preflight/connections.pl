@@ -34,9 +34,9 @@ sub listen_at {
   my $select = IO::Select->new;
   my ($raw, %udp);
   for my $port (@where) {
-    if ($port =~ m{^(\d+)/udp$}) {
+    if (my ($number) = $port =~ m{^(\d+)/udp$}) {
       my $socket = datagrams() or next;
-      bind($socket, pack_sockaddr_in($1, INADDR_ANY)) or next;
+      bind($socket, pack_sockaddr_in($number, INADDR_ANY)) or next;
       $udp{ fileno $socket } = 1;
       $select->add($socket);
       next;

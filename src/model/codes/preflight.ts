@@ -135,7 +135,7 @@ network (proxy ARP); then the hardware address is that of the router, and a virt
     title: 'Connection blocked',
     message: '{from} cannot reach this host at port {ports}',
     remedy:
-      'allow these ports between all machines of the cluster, in the security group or the firewall between them; vrrp is IP protocol 112',
+      'allow these ports between all machines of the cluster, in the security group or the firewall between them; a number alone is TCP, and vrrp is IP protocol 112',
     explain: `quorate briefly listened on these ports and tried to connect from the other machines.
 
 Rules of nftables, iptables and ufw on the host itself are not the cause, because quorate adds its own rules before them.`,
