@@ -1,21 +1,23 @@
-import { inTurn, nothing, type Span, slowestOf, span, unbounded } from '../../model/span.js'
+import { inTurn, nothing, type Span, span, unbounded } from '../../model/span.js'
 import type { Timing } from '../../model/timing.js'
 import type { Outages } from '../outages.js'
 import { proxyFrozenSeenMs, proxyGoneSeenMs } from '../proxy-seen.js'
 import { pacemakerTimes } from './times.js'
 
-/** Pacemaker's own work: it may elect a coordinator, calculates a plan, and runs the agents, which are shell scripts. */
-const reactionMs = 2000
+/** After it has lost a member, Pacemaker may elect a coordinator, and sleeps twice for a second before it decides. */
+const decisionMs = 2100
+/** Pacemaker calculates a plan and runs the agents, which are shell scripts. Measured up to 0.4 s; the rest allows for CPU contention. */
+const startMs = 1000
 
-const handOver = (): Span => span(0, reactionMs, 'Pacemaker stops the address, then starts it on another balancer')
+const handOver = (): Span => span(0, startMs, 'Pacemaker stops the address, then starts it on another balancer')
 
-/** The others exclude the holder when the token and then the consensus have timed out. They wait for the margin before they start it. */
+/** The others exclude the holder when the token and then the consensus have timed out. The margin runs while Pacemaker decides. */
 const holderLost = (timing: Timing): Span => {
-  const { tokenMs, consensusMs, marginMs } = pacemakerTimes(timing)
-  const waitMs = tokenMs + consensusMs + marginMs
+  const { tokenMs, consensusMs, marginMs, lookMs } = pacemakerTimes(timing)
+  const excludedMs = tokenMs + consensusMs
   return span(
-    waitMs,
-    waitMs + reactionMs,
+    excludedMs + marginMs,
+    excludedMs + Math.max(marginMs, decisionMs + lookMs) + startMs,
     `token of ${tokenMs} ms, consensus of ${consensusMs} ms, then ${marginMs} ms for the holder to let go`,
   )
 }
@@ -25,8 +27,8 @@ const membershipCut = (timing: Timing): Span => ({ ...holderLost(timing), lowMs:
 
 /** The address is removed at once. The others notice at once too, because Corosync tells them. */
 const resourcesKilled = (timing: Timing): Span => {
-  const { marginMs } = pacemakerTimes(timing)
-  return span(0, marginMs + reactionMs, `${marginMs} ms for the holder to let go`)
+  const { lookMs } = pacemakerTimes(timing)
+  return span(lookMs, decisionMs + lookMs + startMs, 'Pacemaker on the other balancers has to decide')
 }
 
 /** Another machine announces the address up to three times, one second apart. The holder does so with each test of it. */
@@ -34,9 +36,6 @@ const claimed = (timing: Timing): Span => {
   const { monitorMs } = pacemakerTimes(timing)
   return span(0, 3000 + monitorMs, `the holder announces itself every ${monitorMs} ms`)
 }
-
-/** A machine that starts again before it was missed joins with a new membership, which takes as long at most. */
-const membershipKilled = (timing: Timing): Span => ({ ...slowestOf(holderLost(timing), resourcesKilled(timing)), lowMs: 0 })
 
 export const outages: Outages = {
   holderLost,
@@ -46,7 +45,7 @@ export const outages: Outages = {
   proxyFrozen: (timing) => inTurn(proxyFrozenSeenMs(timing), handOver()),
   claimed,
   own: {
-    'membership-killed': membershipKilled,
+    'membership-killed': holderLost,
     'membership-cut': membershipCut,
     'majority-lost': () => unbounded('no balancer has the address without a majority'),
     'resources-killed': resourcesKilled,
@@ -54,7 +53,7 @@ export const outages: Outages = {
     'resources-stopped': handOver,
   },
   rows: [
-    { failure: 'Corosync killed', outage: membershipKilled },
+    { failure: 'Corosync killed', outage: holderLost },
     { failure: 'Pacemaker killed', outage: resourcesKilled },
   ],
   detection: (timing) => ({ name: 'token of Corosync', ms: pacemakerTimes(timing).tokenMs }),
