@@ -3,10 +3,15 @@
 # moves first, then the API server completes its requests while its etcd member still responds. Runs over SSH after guest/faults/functions.sh.
 #   programs   programs to stop, as groups separated by spaces. The programs of a group are separated by commas, and stop at the same time
 #   patience   time limit for each group, in seconds
-: "${programs:?}" "${patience:?}"
+#   managers   a line for each program that can move the virtual IP: its configuration file and its services
+: "${programs:?}" "${patience:?}" "${managers:?}"
 
-# keepalived releases the virtual IP when it stops. Otherwise another balancer takes over only after several missing advertisements.
-systemctl stop keepalived.service 2>/dev/null
+# A manager releases the virtual IP when it stops. Otherwise another balancer takes over only after it has missed this one.
+echo "$managers" | while read -r config units; do
+  [ -e "/var/lib/quorate/written$config" ] || grep -qs '^# Written by quorate' "$config" || continue
+  # shellcheck disable=SC2086 # a list
+  systemctl stop $units 2>/dev/null
+done
 # The kubelet would restart the static pods.
 systemctl stop kubelet.service 2>/dev/null
 

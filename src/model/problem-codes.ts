@@ -386,6 +386,8 @@ export const problemCodes = {
   'addon-removal-loses': 'Q4544',
   'kernel-without-queue': 'Q4545',
   'policy-takes-effect': 'Q4546',
+  'too-few-balancers-stay': 'Q4610',
+  'balancer-members-stuck': 'Q4611',
   'unknown-command': 'Q4901',
   'unknown-flag': 'Q4902',
   'invalid-usage': 'Q4903',

@@ -10,6 +10,7 @@ export const phaseIds = [
   'balancer/peers',
   'balancer/release',
   'balancer/retire',
+  'balancer/settle',
   'balancer/start',
   'claims/hold',
   'cluster/kubeadm',

@@ -198,13 +198,23 @@ export const bootstrap: readonly Stage[] = [
     title: 'Load balancers',
     phases: [
       phase('balancer/peers', 'running load balancers know the new ones', 'cluster', [], { applies: hasVirtualIp }),
-      phase('balancer/release', 'machines that lose this role release the virtual IP', 'cluster', [all('balancer/peers')], {
-        applies: hasVirtualIp,
-        risk: 'failover',
-      }),
+      phase(
+        'balancer/release',
+        'machines that lose this role release the virtual IP',
+        'cluster',
+        [all('balancer/peers'), all('leave/stop')],
+        {
+          applies: hasVirtualIp,
+          risk: 'failover',
+        },
+      ),
       phase('balancer/start', 'load balancer is running', entryMachines, [same('machines/configure')], {
         risk: 'failover',
         rollout: oneByOne,
+      }),
+      phase('balancer/settle', 'load balancers agree on the virtual IP', 'cluster', [all('balancer/start')], {
+        applies: hasVirtualIp,
+        risk: 'failover',
       }),
       phase('balancer/external', 'your load balancer reaches an API server', 'cluster', [all('control-plane/answer')], {
         awaits: true,
@@ -317,6 +327,7 @@ export const bootstrap: readonly Stage[] = [
         all('control-plane/answer'),
         // The endpoint must exist before pods use it.
         all('balancer/start'),
+        all('balancer/settle'),
         all('balancer/external'),
         all('cluster/nodes-first'),
         // kube-proxy must not be newer than the kubelet of its node.

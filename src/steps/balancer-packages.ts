@@ -3,7 +3,7 @@ import { pick } from '../machine/ssh-fleet.js'
 import { balancers } from '../model/cluster.js'
 import { type Problem, ProblemError, problem, problemError } from '../model/problem.js'
 import { proxyIn } from '../model/proxy.js'
-import { othersWithKeepalived } from './balancer.js'
+import { othersWithManager } from './balancer.js'
 import type { StepContext } from './context.js'
 import { type NewerVersion, updateText } from './newer-version.js'
 import { managerOn } from './packaged-programs.js'
@@ -72,7 +72,7 @@ export const findPackageUpdate = async (ctx: StepContext, machine: string, refre
 const handOver = async (ctx: StepContext, machine: string): Promise<{ units: readonly string[]; problem?: Problem }> => {
   const manager = managerAt(ctx, machine)
   if (!manager) return { units: [] }
-  const [needed, others] = [manager.needed(balancers(ctx.cluster).length), await othersWithKeepalived(ctx, machine)]
+  const [needed, others] = [manager.needed(balancers(ctx.cluster).length), await othersWithManager(ctx, machine)]
   if (others.length >= needed) return { units: manager.units }
   if (needed === 1) return { units: [] }
   return { units: [], problem: problem('update-needs-majority', { manager: manager.title, needed, others: others.length }, { machine }) }

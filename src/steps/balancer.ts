@@ -1,18 +1,18 @@
 import { pick } from '../machine/ssh-fleet.js'
-import { balancers, type MachineSpec } from '../model/cluster.js'
-import type { FileSpec } from '../model/managed-file.js'
+import { hasVirtualIp, type MachineSpec } from '../model/cluster.js'
 import type { MachineFacts } from '../model/observed.js'
 import type { Interrupted } from '../model/plan.js'
 import { problemError } from '../model/problem.js'
-import { holdsEntry } from '../observe/machine-facts.js'
 import { apiSocket, apiSocketHolder } from '../render/api-socket.js'
-import { keepalivedConfigPath, withPeers } from '../virtual-ip/keepalived/config.js'
+import type { VirtualIpManager } from '../virtual-ip/manager.js'
+import { managerOf, managers } from '../virtual-ip/managers.js'
+import { balancerNames, responding, siteOf } from './balancer-site.js'
 import type { StepContext } from './context.js'
-import { readVersions, recordOf, recordPath, withRecords } from './edits/last-written.js'
+import { recordPath } from './edits/last-written.js'
 import { notifyPending } from './notify-units.js'
-import { notifyUnit } from './pending.js'
 import type { StepWork } from './step.js'
 import { activeUnits, entryConfigs, entryUnitsOf, leftoverUnits, runsForCluster } from './units.js'
+import { previousManagers } from './virtual-ip.js'
 
 /** Only one of the two proxies can use the port. */
 const proxies = ['haproxy.service', 'nginx.service']
@@ -23,77 +23,20 @@ const rivalsOf = ({ cluster }: StepContext, spec: MachineSpec, facts: MachineFac
 const stopScript = (unit: string): string =>
   `systemctl disable --now --quiet ${unit} || exit 1\nrm -f ${recordPath(entryConfigs[unit] ?? '')}\n${unit === 'haproxy.service' ? `systemctl stop ${apiSocket} ${apiSocketHolder} 2>/dev/null\n` : ''}`
 
-const keepalived = 'keepalived.service'
-
-/** Those of the machines on which keepalived runs for this cluster. Without the others, which do not run it or do not respond. */
-const withKeepalived = async (ctx: StepContext, names: readonly string[]): Promise<string[]> => {
-  const facts = await Promise.all(names.map((name) => ctx.facts(name).catch(() => undefined)))
-  return names.filter((_, i) => facts[i]?.reachable === true && runsForCluster(keepalived, facts[i]))
-}
-const namesOf = ({ cluster }: StepContext): string[] => balancers(cluster).map(({ name }) => name)
-
 /** The other load balancers, which can take the virtual IP of this one. */
-export const othersWithKeepalived = (ctx: StepContext, machine: string): Promise<string[]> =>
-  withKeepalived(
+export const othersWithManager = async (ctx: StepContext, machine: string): Promise<string[]> => {
+  const units = managerOf(ctx.cluster)?.units ?? []
+  const others = await responding(
     ctx,
-    namesOf(ctx).filter((name) => name !== machine),
+    balancerNames(ctx).filter((name) => name !== machine),
   )
-
-/**
- * Tells the running load balancers the addresses of new ones before those start. A load balancer that receives no messages from the others
- * also takes the virtual IP.
- */
-export const introduceBalancers: StepWork = {
-  observe: async (ctx) => {
-    if (!(await ctx.inService())) return { state: 'done' }
-    const running = await withKeepalived(ctx, namesOf(ctx))
-    const others = namesOf(ctx).filter((name) => !running.includes(name))
-    if (running.length === 0 || others.length === 0) return { state: 'done' }
-    return { state: 'todo', reason: `${others.join(' and ')} not running; ${running.join(' and ')} must know the address before the start` }
-  },
-  run: async (ctx) => {
-    await Promise.all(
-      (await withKeepalived(ctx, namesOf(ctx))).map(async (name) => {
-        const target = ctx.fleet.machine(name)
-        const { live = '', written } = await readVersions(target, keepalivedConfigPath)
-        const fileOf = (config: string): FileSpec => ({
-          path: keepalivedConfigPath,
-          content: withPeers(config, ctx.cluster, pick(ctx.cluster.machines, name)),
-        })
-        // An edit stays, and stays the only difference from the record.
-        const record = written === undefined ? [] : [recordOf(fileOf(written))]
-        await target.write(live === written ? withRecords([fileOf(live)]) : [fileOf(live), ...record])
-        // Also if the file is unchanged, because an earlier run may have ended before the reload.
-        await notifyUnit(ctx, name, keepalived, 'reload')
-        ctx.forget(name)
-      }),
-    )
-  },
+  return others.flatMap(({ name, facts }) => (units.every((unit) => runsForCluster(unit, facts)) ? [name] : []))
 }
 
 /**
- * Stops keepalived on machines that lose the role, before the others forget them. Otherwise, they would no longer receive messages from the
- * others and also take the virtual IP.
+ * Starts the load balancer of a machine. If another kind of proxy uses the port, it is stopped here, one machine at a time. A manager of the
+ * virtual IP that needs the other balancers for its start waits for `settleVirtualIp`.
  */
-export const releaseVirtualIp: StepWork = {
-  observe: async (ctx) => {
-    const former = await withKeepalived(ctx, ctx.formerBalancers)
-    // Without another load balancer, clients still need these. They stop at the end of the change.
-    if (former.length === 0 || (await withKeepalived(ctx, namesOf(ctx))).length === 0) return { state: 'done' }
-    return { state: 'todo', reason: `${former.join(' and ')} no longer a load balancer`, interrupts: ['entry'] }
-  },
-  run: async (ctx) => {
-    const former = await withKeepalived(ctx, ctx.formerBalancers)
-    // The one with the virtual IP last, so that the address moves only once.
-    const facts = await Promise.all(former.map(async (name) => ({ name, holds: holdsEntry(ctx.cluster, await ctx.facts(name)) })))
-    for (const { name } of facts.sort((a, b) => Number(a.holds) - Number(b.holds))) {
-      await ctx.fleet.machine(name).sh(stopScript(keepalived), { timeoutMs: 60_000 })
-      ctx.forget(name)
-    }
-  },
-}
-
-/** Starts the load balancer of a machine. If another kind of proxy uses the port, it is stopped here, one machine at a time. */
 export const startBalancer: StepWork = {
   observe: async (ctx, machine) => {
     const facts = await ctx.facts(machine)
@@ -106,7 +49,11 @@ export const startBalancer: StepWork = {
   run: async (ctx, machine) => {
     const facts = await ctx.facts(machine)
     const spec = pick(ctx.cluster.machines, machine)
-    const units = entryUnitsOf(ctx.cluster, spec)
+    const manager = managerOf(ctx.cluster)
+    const inService = manager !== undefined && (await ctx.inService())
+    const isSwitch = inService && (await previousManagers(ctx)).length > 0
+    const later = isSwitch || manager?.changes.start ? (manager?.units ?? []) : []
+    const units = entryUnitsOf(ctx.cluster, spec).filter((unit) => !later.includes(unit))
     const rivals = rivalsOf(ctx, spec, facts)
     const stop = rivals.map(stopScript).join('')
     const script = `${stop}systemctl enable --no-reload --quiet ${units.join(' ')} 2>/dev/null\nsystemctl start ${units.join(' ')}`
@@ -115,23 +62,33 @@ export const startBalancer: StepWork = {
     else ctx.learn(machine, { units: activeUnits(units) })
     if (result.exit !== 0)
       throw problemError('balancer-start-failed', { units: units.join(' '), stderr: result.stderr.trim().slice(-400) }, { machine })
+    if (!inService || isSwitch || !manager.changes.start) return
+    for (const one of await responding(ctx, [machine]))
+      await manager.changes.start(siteOf(ctx, manager), one).finally(() => ctx.forget(machine))
   },
+}
+
+/** What runs on a machine although it is no longer part of its load balancer. Between two managers, `settleVirtualIp` changes. */
+const remainsOf = (ctx: StepContext, facts: MachineFacts): { stopped: string[]; retired: VirtualIpManager[] } => {
+  const spec = pick(ctx.cluster.machines, facts.machine)
+  const hasManager = hasVirtualIp(ctx.cluster) && spec.roles.includes('balancer')
+  return { stopped: rivalsOf(ctx, spec, facts), retired: hasManager ? [] : managers.filter(({ changes }) => changes.isOn(facts)) }
 }
 
 /** Stops the remains of another kind of balancer, after clients have moved to the new endpoint. */
 export const retireBalancer: StepWork = {
   observe: async (ctx, machine) => {
-    const facts = await ctx.facts(machine)
-    const left = leftoverUnits(ctx.cluster, pick(ctx.cluster.machines, machine), facts)
+    const { stopped, retired } = remainsOf(ctx, await ctx.facts(machine))
+    const left = [...stopped, ...retired.flatMap(({ units }) => units)]
     return left.length === 0
       ? { state: 'done' }
       : { state: 'todo', reason: `${left.join(' and ')} of an earlier balancer still running`, interrupts: ['entry'] }
   },
   run: async (ctx, machine) => {
-    const facts = await ctx.facts(machine)
-    const left = leftoverUnits(ctx.cluster, pick(ctx.cluster.machines, machine), facts)
+    const { stopped, retired } = remainsOf(ctx, await ctx.facts(machine))
     await notifyPending(ctx, machine)
-    if (left.length > 0) await ctx.fleet.machine(machine).sh(left.map(stopScript).join(''), { timeoutMs: 60_000 })
+    for (const manager of retired) await manager.changes.retire(siteOf(ctx, manager), await responding(ctx, [machine]), [])
+    if (stopped.length > 0) await ctx.fleet.machine(machine).sh(stopped.map(stopScript).join(''), { timeoutMs: 60_000 })
     ctx.forget(machine)
   },
 }

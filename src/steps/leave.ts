@@ -9,11 +9,12 @@ import { retry } from '../etcd/access.js'
 import { agreedMembers, memberAt } from '../etcd/members.js'
 import { removeMember } from '../etcd/membership.js'
 import type { Fleet } from '../machine/fleet.js'
-import { type MachineSpec, nodes, workers } from '../model/cluster.js'
+import { type Cluster, type MachineSpec, nodes, workers } from '../model/cluster.js'
 import { machineOfHost } from '../model/host-names.js'
 import { repellingTaints } from '../model/node.js'
 import { problem } from '../model/problem.js'
 import type { StepContext } from './context.js'
+import { leaveManager, whyBalancerStays } from './leaving-balancer.js'
 import { movePods, stopDaemonPods, warnAbout } from './move-pods.js'
 import { nodeOfNextHost } from './node-settings.js'
 import type { Seen, StepWork } from './step.js'
@@ -33,6 +34,8 @@ export interface Leaving {
   responds: (machine: string) => Promise<boolean>
   /** Whether a machine still has parts of the cluster. False if it does not respond. */
   isPart: (machine: string) => Promise<boolean>
+  /** The clusters that may be running, the last complete one first. */
+  running?: readonly Cluster[]
 }
 
 /** A finalizer keeps a deleted node until its controller has cleaned up. The next host of the machine needs the name, so it waits only 30 s. */
@@ -58,7 +61,8 @@ const awaitDeletion = async (
  * The steps for the phases in plan/leave-phases.ts. For a machine that does not respond, only its etcd member and its node are removed. If
  * the cluster was never in service, only the parts on the machine are removed.
  */
-export const leaveWork = ({ machines, fleet, remove, responds, isPart }: Leaving): Record<string, StepWork> => {
+export const leaveWork = (leaving: Leaving): Record<string, StepWork> => {
+  const { machines, fleet, remove, responds, isPart } = leaving
   const addressOf = (name: string): string => machines.find((one) => one.name === name)?.address ?? ''
   /** While two kubelets use one name, each of them writes its address to the node. So the address alone does not show whose node it is. */
   const isReplaced = async ({ cluster, facts, fleet }: StepContext, name: string): Promise<boolean> => {
@@ -146,11 +150,13 @@ export const leaveWork = ({ machines, fleet, remove, responds, isPart }: Leaving
     },
     'leave/end': {
       observe: async (ctx, name) => {
-        if ((await isPart(name)) && (await responds(name))) return { state: 'todo', reason: 'no longer in the file' }
-        return (await blockIfRunning(ctx, name)) ?? done
+        if (!(await isPart(name)) || !(await responds(name))) return (await blockIfRunning(ctx, name)) ?? done
+        const refusal = await whyBalancerStays(ctx, leaving, name)
+        return refusal ? { state: 'blocked', problem: refusal } : { state: 'todo', reason: 'no longer in the file' }
       },
       run: async (ctx, name) => {
         if (await findNode(ctx, name)) await stopDaemonPods(ctx, machineOfHost(name))
+        await leaveManager(ctx, leaving, name)
         // The etcd member runs until it is removed, because the others may need its vote for the removal.
         await fleet.machine(name).sh(stopServing({ etcd: false }), { timeoutMs: stopServingMs })
       },

@@ -9,6 +9,7 @@ import { backdateMs } from '../pki/issue.js'
 import { apiSocket } from '../render/api-socket.js'
 import { identityPath } from '../render/identity.js'
 import { awaitNode } from './await-node.js'
+import { isManagersFile } from './balancer-site.js'
 import type { StepContext } from './context.js'
 import { effectsOf } from './edits/compare.js'
 import { withRecords } from './edits/last-written.js'
@@ -105,6 +106,9 @@ const filesReason = (differs: readonly ManagedFile[], facts: MachineFacts): stri
   return `${missing} missing, ${differs.length - missing} different: ${names.join(', ')}${more}`
 }
 
+const filesOf = async (ctx: StepContext, machine: string): Promise<ManagedFile[] | undefined> =>
+  (await ctx.desired(machine))?.filter((file) => !isManagersFile(ctx, file))
+
 /** What is left to do if no file has to be written. */
 const remainingWork = async (ctx: StepContext, facts: MachineFacts, files: readonly ManagedFile[]): Promise<Seen> => {
   const outdated = outdatedUnits(ctx, facts)
@@ -126,7 +130,7 @@ const remainingWork = async (ctx: StepContext, facts: MachineFacts, files: reado
  */
 export const configureMachine: StepWork = {
   observe: async (ctx, machine) => {
-    const [facts, files] = await Promise.all([ctx.facts(machine), ctx.desired(machine)])
+    const [facts, files] = await Promise.all([ctx.facts(machine), filesOf(ctx, machine)])
     const conflict = await registryConflict(ctx, facts)
     if (conflict) return { state: 'blocked', problem: conflict }
     if (!files) return { state: 'todo', reason: facts.reachable ? 'certificates are not issued yet' : 'does not answer' }
@@ -158,7 +162,7 @@ export const configureMachine: StepWork = {
     // While other machines were changed, somebody may have edited this one.
     if (await ctx.inService()) ctx.forget(machine)
     await enableUnits(ctx, machine)
-    const [facts, wanted] = await Promise.all([ctx.facts(machine), ctx.desired(machine)])
+    const [facts, wanted] = await Promise.all([ctx.facts(machine), filesOf(ctx, machine)])
     if (!wanted) throw problemError('unexpected-step-error', { reason: 'no certificates were issued' }, { machine })
     const target = ctx.fleet.machine(machine)
     const complete = withPasswords(ctx, facts, wanted)

@@ -12,6 +12,7 @@ import { bootIdOf } from '../machine/boot-id.js'
 import { guestScript } from '../machine/guest-script.js'
 import { nodes } from '../model/cluster.js'
 import { problemError } from '../model/problem.js'
+import { managerOf } from '../virtual-ip/managers.js'
 import type { StepContext } from './context.js'
 import { movePods, stopDaemonPods, warnAbout, withLosses } from './move-pods.js'
 import type { Seen, StepWork } from './step.js'
@@ -129,7 +130,8 @@ export const rebootWork = ({ before, powerOn }: Reboots): StepWork => {
   /** Returns false if the answer is missing. Then the request can be repeated: a machine that has rebooted ignores it. */
   const request = async (ctx: StepContext, machine: string): Promise<boolean> => {
     const isOld = `[ "$(cat /proc/sys/kernel/random/boot_id)" = "${before[machine]}" ]`
-    const script = `${isOld} || exit 0\n${stopServing({ etcd: true })}${guestScript('steps/reboot.sh', { refused: refusedExit })}`
+    const units = managerOf(ctx.cluster)?.units.join(' ') ?? ''
+    const script = `${isOld} || exit 0\n${stopServing({ etcd: true })}${guestScript('steps/reboot.sh', { refused: refusedExit, units })}`
     const answer = await ctx.fleet
       .machine(machine)
       .sh(script, { timeoutMs: stopServingMs, allowFailure: true })

@@ -1,5 +1,8 @@
 import { guestScript } from '../machine/guest-script.js'
 import { drainSeconds } from '../render/api-server-end.js'
+import { managers } from '../virtual-ip/managers.js'
+
+const managerLines = managers.map(({ changes, units }) => [changes.config, ...units].join(' ')).join('\n')
 
 const api = 'kube-apiserver,kube-controller-manager,kube-scheduler'
 
@@ -8,7 +11,11 @@ const api = 'kube-apiserver,kube-controller-manager,kube-scheduler'
  * member for a quorum.
  */
 export const stopServing = ({ etcd }: { etcd: boolean }): string =>
-  guestScript('steps/stop-serving.sh', { programs: etcd ? `${api} etcd` : api, patience: drainSeconds }, 'faults/functions.sh')
+  guestScript(
+    'steps/stop-serving.sh',
+    { programs: etcd ? `${api} etcd` : api, patience: drainSeconds, managers: managerLines },
+    'faults/functions.sh',
+  )
 
 /** Time for two groups of programs, which can each use the whole time limit. */
 export const stopServingMs = 2.5 * drainSeconds * 1000

@@ -1,7 +1,7 @@
 import type { Slot } from '../plan/expand.js'
 import { reconcileCharts } from './addons/charts.js'
 import { reconcileBuiltIn, reconcileManifests } from './addons/sets.js'
-import { introduceBalancers, releaseVirtualIp, retireBalancer, startBalancer } from './balancer.js'
+import { retireBalancer, startBalancer } from './balancer.js'
 import { declareObjects, declarePlugin } from './cluster.js'
 import type { StepContext } from './context.js'
 import { awaitApi, startControlPlane } from './control-plane.js'
@@ -22,6 +22,7 @@ import type { Step, StepWork } from './step.js'
 import { withSwitchedOff } from './switched-off.js'
 import { withKeptKubelet, withOtherCgroupDriver } from './takeover/kept-programs.js'
 import { checkUserEtcd } from './user-etcd.js'
+import { introduceBalancers, releaseVirtualIp, settleVirtualIp } from './virtual-ip.js'
 import { startWorker } from './worker.js'
 
 /** The work for every phase id in plan/phases.ts. A test verifies that both match. */
@@ -34,6 +35,7 @@ export const stepWork: Readonly<Record<string, StepWork>> = {
   'balancer/peers': introduceBalancers,
   'balancer/release': releaseVirtualIp,
   'balancer/start': startBalancer,
+  'balancer/settle': settleVirtualIp,
   'balancer/retire': retireBalancer,
   'balancer/external': awaitExternalBalancer,
   'etcd/usable': checkUserEtcd,

@@ -1,3 +1,4 @@
+import type { Changes } from './changes.js'
 import type { Checks } from './checks.js'
 import type { Traffic } from './connections.js'
 import type { Facts } from './facts.js'
@@ -23,6 +24,7 @@ export interface VirtualIpManager {
   rules: Rules
   facts: Facts
   checks: Checks
+  changes: Changes
   packages: Packages
   traffic: Traffic
   files: ManagerFiles

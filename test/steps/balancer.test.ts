@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import type { FileSpec } from '../../src/model/managed-file.js'
-import { introduceBalancers, releaseVirtualIp } from '../../src/steps/balancer.js'
 import type { StepContext } from '../../src/steps/context.js'
+import { introduceBalancers, releaseVirtualIp } from '../../src/steps/virtual-ip.js'
 import { keepalivedConfigPath, renderKeepalived } from '../../src/virtual-ip/keepalived/config.js'
 import { fast, named, stacked } from '../render/clusters.js'
 

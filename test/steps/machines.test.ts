@@ -3,13 +3,11 @@ import { sha256 } from '../../src/base/sha256.js'
 import type { FileSpec, ManagedFile } from '../../src/model/managed-file.js'
 import { retireBalancer } from '../../src/steps/balancer.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { recordPath } from '../../src/steps/edits/last-written.js'
 import { formerFiles, removeFormerFiles } from '../../src/steps/former-files.js'
 import { configureMachine } from '../../src/steps/machines.js'
 import { nothingPending, pendingPath } from '../../src/steps/pending.js'
 import { keepCopies } from '../../src/steps/replaced-files.js'
 import { entryConfigPaths } from '../../src/steps/units.js'
-import { keepalivedConfigPath } from '../../src/virtual-ip/keepalived/config.js'
 
 const files: ManagedFile[] = [
   { path: '/etc/systemd/system/haproxy.service.d/quorate.conf', content: '[Service]\n', unit: 'haproxy.service' },
@@ -22,7 +20,7 @@ const world = (
   active: string[] = [],
   cluster: object = { machines: [], balancer: 'haproxy-keepalived' },
   wanted = files,
-  written = entryConfigPaths,
+  written = entryConfigPaths.filter((path) => !/corosync|pacemaker/.test(path)),
   outdated: string[] = [],
 ) => {
   const disk = new Map<string, string>()
@@ -43,9 +41,10 @@ const world = (
     sh: async (script: string) => {
       step()
       if (script.startsWith('# guest/edits/')) return { stdout: '' }
-      said.push(...script.split('\n').filter(Boolean))
+      said.push(...script.split('\n', script.startsWith('# guest/virtual-ip/') ? 1 : undefined).filter(Boolean))
       if (script.includes(nothingPending)) disk.delete(pendingPath)
       if (script === removeFormerFiles) for (const path of formerFiles) disk.delete(path)
+      return { stdout: '' }
     },
   }
   const ctx = {
@@ -56,6 +55,7 @@ const world = (
       files: Object.fromEntries([...disk].map(([path, content]) => [path, sha256(content)])),
       units: Object.fromEntries(active.map((unit) => [unit, 'active'])),
       written,
+      addresses: {},
       reachable: true,
       machine: 'm',
       outdated,
@@ -117,14 +117,18 @@ describe('the files of a machine', () => {
 
   it('restart a proxy that loses the virtual IP only after its clients have moved, even if quorate was killed in between', async () => {
     const m = { name: 'm', address: '10.99.0.21', roles: ['control-plane', 'etcd'] }
-    const { configure, retire, state } = world(['haproxy.service', 'keepalived.service'], { machines: [m], balancer: 'node-local' })
+    const { configure, retire, state } = world(['haproxy.service', 'keepalived.service'], {
+      machines: [m],
+      balancer: 'node-local',
+      endpoint: m,
+    })
     for (const run of [1, 2]) {
       expect((await configure()).join(), `run ${run}`).not.toMatch(/haproxy|rm -f/)
       expect(await state()).toBe('todo')
     }
     const [swap, forget, ...end] = await retire()
     expect([swap, forget]).toEqual(['systemctl restart haproxy.service', nothingPending])
-    expect(end).toEqual(['systemctl disable --now --quiet keepalived.service || exit 1', `rm -f ${recordPath(keepalivedConfigPath)}`])
+    expect(end).toEqual(['# guest/virtual-ip/keepalived/retire.sh'])
     expect(await state()).toBe('done')
   })
 
@@ -203,7 +207,7 @@ describe('services that the owner of a host runs', () => {
 
   it('keep running if the cluster does not need them', async () => {
     expect(await world(running, machine('worker'), files, []).retire()).toEqual([])
-    expect((await world(running, machine('worker')).retire()).join()).toMatch(/haproxy.*nginx.*keepalived/)
+    expect((await world(running, machine('worker')).retire()).join()).toMatch(/keepalived.*haproxy.*nginx/)
   })
 
   it('do not get the configuration of the cluster', async () => {

@@ -75,6 +75,24 @@ cluster whose endpoint is down. It uses OpenSSH with your ssh_config, agent and 
     explain: `Only quorate apply and quorate up install programs on a machine. Another command needs them to be there.`,
     exit: 1,
   },
+  'too-few-balancers-stay': {
+    title: 'Too few load balancers stay',
+    message: '{manager} needs {least} of its load balancers while the others leave, but this change keeps {staying}',
+    remedy: 'replace or remove one load balancer at a time; to use fewer than three, change spec.balancer first',
+    explain: `Only a majority of the load balancers may hold the virtual IP. A new host for an existing name joins after the previous
+one has left, and another spec.balancer takes effect after machines have left. A load balancer with a new name joins first, so
+you can exchange all of them at once in that way.`,
+    exit: 1,
+  },
+  'balancer-members-stuck': {
+    title: 'The members of Corosync cannot change',
+    message: 'the load balancers do not reach the wanted state: {reason}',
+    remedy: 'run corosync-quorumtool and journalctl -u corosync -u pacemaker on the load balancers, then run the same command again',
+    explain: `quorate changes one vote at a time, and makes no change that would cost the majority. A new load balancer gets its
+vote only after it has joined. If it does not join, allow UDP port 5405 between all load balancers. If a machine that is no
+longer in the file still takes part, turn it off.`,
+    exit: 1,
+  },
   'balancer-start-failed': {
     title: 'Load balancer did not start',
     message: '{units} did not start: {stderr}',

@@ -9,7 +9,7 @@ import { nodeFactsOf } from '../../observe/objects.js'
 import { oneByOne } from '../../plan/phases.js'
 import type { Serving } from '../../plan/rollout.js'
 import type { Session } from '../access/session.js'
-import { readApplied, readIntended } from '../state/applied.js'
+import { begunClusters, readApplied, readIntended } from '../state/applied.js'
 import { observing } from './claims-work.js'
 import { versionsIn } from './versions.js'
 
@@ -125,7 +125,8 @@ export const servingOf = async (session: Session, interrupted: ReadonlySet<strin
     newEntry:
       applied === undefined ||
       (cluster.balancer === 'node-local' && Boolean(ctx.adopted?.machines.size)) ||
-      !isServed(applied.cluster, cluster),
+      !isServed(applied.cluster, cluster) ||
+      begunClusters(intended).some(({ balancer }) => balancer !== cluster.balancer),
     movedMembers: movedMembers(applied?.cluster, cluster),
   }
 }

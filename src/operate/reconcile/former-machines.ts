@@ -137,7 +137,7 @@ export const leaveFirst = (session: Session, former: Former | undefined, tree: T
     (await leaving.responds(name))
       ? leaving.fleet.machine(name)
       : undefined
-  const work = leaveWork(leaving)
+  const work = leaveWork({ ...leaving, running: [former.before, ...former.begun] })
   const { isRunning } = tree
   return {
     ...tree,

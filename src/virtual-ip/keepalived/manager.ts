@@ -1,4 +1,5 @@
 import type { VirtualIpManager } from '../manager.js'
+import { changes } from './changes.js'
 import { facts } from './facts.js'
 import { faults } from './faults.js'
 import { files } from './files.js'
@@ -15,6 +16,7 @@ export const keepalived: VirtualIpManager = {
   rules,
   facts,
   checks: { repair: 'systemctl restart keepalived' },
+  changes,
   packages,
   traffic: 'vrrp',
   files,

@@ -1,5 +1,6 @@
 import { quorumOf } from '../../model/cluster.js'
 import type { VirtualIpManager } from '../manager.js'
+import { changes } from './changes.js'
 import { facts } from './facts.js'
 import { faults } from './faults.js'
 import { files } from './files.js'
@@ -17,6 +18,7 @@ export const pacemaker: VirtualIpManager = {
   rules,
   facts,
   checks: { repair: 'crm_mon -1 --include=bans,failcounts' },
+  changes,
   packages,
   traffic: `${corosyncPort}/udp`,
   files,
