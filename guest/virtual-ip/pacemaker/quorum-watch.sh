@@ -4,9 +4,10 @@
 # Started by systemd (quorate-quorum-watch.service). /etc/quorate/virtual-ip sets
 #   look_ms   how often the holder tests whether Corosync's token arrives
 #   lease_ms  how long it keeps the address without a token
+#   consensus_ms, outsider_consensus_ms  Corosync's wait for missing members, with and without a quorum
 # shellcheck source=/dev/null
 . /etc/quorate/virtual-ip
-: "${look_ms:?}" "${lease_ms:?}"
+: "${look_ms:?}" "${lease_ms:?}" "${consensus_ms:?}" "${outsider_consensus_ms:?}"
 turn=/run/quorate-turn ring=/run/quorate-ring # See the agent.
 agent=/usr/lib/ocf/resource.d/quorate/turn
 printf -v look '%d.%03d' $((look_ms / 1000)) $((look_ms % 1000))
@@ -38,6 +39,14 @@ let_go() {
   exit 1
 }
 
+# If only two balancers cannot reach each other, both compete for the third again and again, and the one that waits less wins. With equal
+# times, no membership lasts long enough to start the address. So the one that has lost waits longer from then on.
+set_consensus() {
+  local wait_ms=$outsider_consensus_ms
+  [ "$quorate" = No ] || wait_ms=$consensus_ms
+  corosync-cmapctl -s totem.consensus u32 "$wait_ms" &
+}
+
 # Both can hang, so they run beside the loop that keeps the time.
 exec 3< <(quorum & tokens)
 quorate='' members='' count='' seen='' pause=0.25
@@ -47,7 +56,7 @@ while :; do
   now
   case $kind in
     Ring:) [ "$value" = "$members" ] || { members=$value; echo "$members $ms" > $ring; } ;;
-    Quorate:) quorate=$value ;;
+    Quorate:) [ "$value" = "$quorate" ] || { quorate=$value; set_consensus; } ;;
     Ended:) [ ! -e $turn ] || let_go 'Corosync does not answer'; exit 1 ;;
   esac
   if ! read -r controller 2> /dev/null < $turn; then

@@ -69,12 +69,14 @@ Nice=-20
 ${protection}`
 
 const renderSettings = (cluster: Cluster, timing: Timing): string => {
-  const { lookMs, leaseMs, marginMs } = pacemakerTimes(timing)
+  const { lookMs, leaseMs, marginMs, consensusMs, outsiderConsensusMs } = pacemakerTimes(timing)
   return `# Written by quorate.
 addresses='${entryAddresses(cluster).join(' ')}'
 look_ms=${lookMs}
 lease_ms=${leaseMs}
 margin_ms=${marginMs}
+consensus_ms=${consensusMs}
+outsider_consensus_ms=${outsiderConsensusMs}
 `
 }
 

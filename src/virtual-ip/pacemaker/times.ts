@@ -5,6 +5,8 @@ export interface PacemakerTimes {
   tokenMs: number
   /** Then it waits this long for the missing members. corosync.conf(5) requires 1.2 times the token. */
   consensusMs: number
+  /** The same on a member without a quorum. If it reaches a part of the majority, it disturbs that only once in this time. */
+  outsiderConsensusMs: number
   /** How often the holder tests whether the token still arrives. */
   lookMs: number
   /** The holder removes the address if it has seen no token for this time. Longer than the pause that the loss of a standby causes. */
@@ -38,6 +40,7 @@ export const pacemakerTimes = ({ name }: Pick<Timing, 'name'>): PacemakerTimes =
   return {
     tokenMs,
     consensusMs,
+    outsiderConsensusMs: 5 * consensusMs,
     lookMs,
     leaseMs,
     marginMs,
