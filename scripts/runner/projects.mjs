@@ -9,7 +9,7 @@ export const projectOf = (file) => {
   const folder = file.split('/')[1]
   if (machineProjects.includes(folder) || folder === 'package') return folder
   if (/^test\/backup\/bucket(-rules)?\.real\.test\.ts$/.test(file)) return 's3'
-  if (/^test\/real\/(suites|without-root)\.test\.ts$/.test(file)) return 'debian'
+  if (/^test\/real\/(suites|pacemaker-files|without-root)\.test\.ts$/.test(file)) return 'debian'
   if (folder === 'real' || file.endsWith('.real.test.ts')) return 'real'
   return file.endsWith('.timed.test.ts') ? 'timed' : 'unit'
 }

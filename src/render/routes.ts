@@ -1,6 +1,7 @@
 import { type Cluster, entriesOf, type MachineSpec, nodes } from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
+import { managers } from '../virtual-ip/managers.js'
 import { gossipPort } from './addons/metallb.js'
 import { apiServerPort, entryOnNodes } from './endpoint.js'
 import { firewallPortsOn, firewallScript, morePorts } from './firewall-ports.js'
@@ -108,7 +109,7 @@ const renderNetworkUnit = (cluster: Cluster): string => `[Unit]
 Description=Names, kernel settings and routes of the cluster ${cluster.name}
 Wants=network-online.target ${watchUnit}
 After=network-online.target
-Before=containerd.service kubelet.service etcd.service haproxy.service nginx.service keepalived.service
+Before=containerd.service kubelet.service etcd.service haproxy.service nginx.service ${managers.flatMap(({ files }) => files.inNetworkUnit).join(' ')}
 
 [Service]
 Type=oneshot

@@ -43,21 +43,6 @@ export const entryUnitsOf = (cluster: Cluster, machine: MachineSpec): string[] =
   return [`${proxyIn(cluster)}.service`, ...(managerOf(cluster)?.units ?? [])]
 }
 
-/** Debian's path of the program of a load balancer unit. */
-const programOf = (unit: string): string =>
-  managers.map(({ files }) => files.programs[unit]).find(Boolean) ?? `/usr/sbin/${unit.replace('.service', '')}`
-
-export const entryPrograms = entryUnits.map(programOf)
-
-/** Encrypts scheduled backups. */
-export const agePath = '/usr/bin/age'
-
-/** Programs that the file requires on this machine and that are not installed: those of its load balancer, and those for scheduled backups. */
-export const missingPrograms = (cluster: Cluster, machine: MachineSpec, files: Readonly<Record<string, string>>): string[] => {
-  const backs = cluster.backup !== undefined && machine.roles.includes('control-plane')
-  return [...entryUnitsOf(cluster, machine).map(programOf), ...(backs ? [agePath] : [])].filter((path) => files[path] === undefined)
-}
-
 /** States of units that were just started, in the format of the machine facts. */
 export const activeUnits = (units: readonly string[]): Record<string, string> => Object.fromEntries(units.map((unit) => [unit, 'active']))
 
@@ -67,13 +52,20 @@ export const leftoverUnits = (cluster: Cluster, machine: MachineSpec, facts: Pic
   return entryUnits.filter((unit) => !wanted.includes(unit) && runsForCluster(unit, facts))
 }
 
+/** Their packages start them without a purpose, so `Packages.otherUse` decides whether they serve the owner. */
+const mayRunIdle = managers.flatMap(({ packages, units }) => (packages.otherUse ? units : []))
+
 /**
  * Units that this cluster needs but that already serve the owner of the host. Their configuration must not be replaced. A missing one can
  * be written.
  */
 export const occupiedUnits = (cluster: Cluster, machine: MachineSpec, facts: Pick<MachineFacts, 'files' | 'units' | 'written'>): string[] =>
   entryUnitsOf(cluster, machine).filter(
-    (unit) => facts.units[unit] === 'active' && facts.files[entryConfigs[unit] ?? ''] !== undefined && !runsForCluster(unit, facts),
+    (unit) =>
+      !mayRunIdle.includes(unit) &&
+      facts.units[unit] === 'active' &&
+      facts.files[entryConfigs[unit] ?? ''] !== undefined &&
+      !runsForCluster(unit, facts),
   )
 
 export type UnitAction = 'restart' | 'reload'

@@ -19,4 +19,6 @@ export interface ManagerFiles {
   programs: Readonly<Record<string, string>>
   /** Further services, which start and stop with its `units`. Their restart interrupts nothing. */
   helpers: readonly string[]
+  /** Units that the network unit of every machine names in `Before=`. A new one would restart that unit in all clusters: use a drop-in. */
+  inNetworkUnit: readonly string[]
 }

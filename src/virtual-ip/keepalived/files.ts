@@ -49,4 +49,5 @@ export const files: ManagerFiles = {
   configs: { 'keepalived.service': keepalivedConfigPath },
   programs: { 'keepalived.service': '/usr/sbin/keepalived' },
   helpers: [],
+  inNetworkUnit: ['keepalived.service'],
 }

@@ -125,4 +125,5 @@ export const files: ManagerFiles = {
   configs: { [corosyncUnit]: corosyncConfigPath, [pacemakerUnit]: dropInPath(pacemakerUnit) },
   programs: { [corosyncUnit]: '/usr/sbin/corosync', [pacemakerUnit]: '/usr/sbin/pacemakerd' },
   helpers,
+  inNetworkUnit: [],
 }
