@@ -8,6 +8,7 @@ import { type Problem, ProblemError, problem, problemError } from '../model/prob
 import { backdateMs } from '../pki/issue.js'
 import { apiSocket } from '../render/api-socket.js'
 import { identityPath } from '../render/identity.js'
+import { managers } from '../virtual-ip/managers.js'
 import { awaitNode } from './await-node.js'
 import { isManagersFile } from './balancer-site.js'
 import type { StepContext } from './context.js'
@@ -75,6 +76,12 @@ export const reachMachine: StepWork = {
 const outdatedUnits = ({ cluster }: StepContext, { machine, outdated = [] }: MachineFacts): string[] =>
   outdated.filter((unit) => unit !== 'kubelet.service' || !controlPlanes(cluster).some((one) => one.name === machine))
 
+/** The other units of a manager restart together with its first one. A second restart would reach them while they start, and can hang. */
+const dropFollowers = (actions: Map<string, UnitAction>): void => {
+  for (const { units, files } of managers)
+    if (actions.get(units[0] ?? '') === 'restart') for (const unit of [...units.slice(1), ...files.helpers]) actions.delete(unit)
+}
+
 /** Running units that must reload a changed file or restart with a new program. */
 const toNotify = (ctx: StepContext, differs: readonly ManagedFile[], facts: MachineFacts): Map<string, UnitAction> => {
   const restarts = outdatedUnits(ctx, facts).map((unit): [string, UnitAction] => [unit, 'restart'])
@@ -82,6 +89,7 @@ const toNotify = (ctx: StepContext, differs: readonly ManagedFile[], facts: Mach
   for (const unit of actions.keys()) if (facts.units[unit] !== 'active') actions.delete(unit)
   // haproxy restarts together with its listening socket. A reload before that would still use the socket of the previous address.
   if (actions.has(apiSocket)) actions.delete('haproxy.service')
+  dropFollowers(actions)
   return actions
 }
 
@@ -175,6 +183,7 @@ export const configureMachine: StepWork = {
     const actions = toNotify(ctx, differs, facts)
     const wasCut = facts.files[pendingPath] !== undefined
     for (const [unit, action] of await readPending(target, facts)) if (actions.get(unit) !== 'restart') actions.set(unit, action)
+    dropFollowers(actions)
     const previous = actions.size > 0 ? previousOf(replaced, wasCut ? await readPrevious(target) : []) : []
 
     await setAsideFiles(ctx, machine, replaced)
