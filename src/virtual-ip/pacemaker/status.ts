@@ -30,7 +30,10 @@ const bansIn = ({ xml, machine }: Status): Attributes[] =>
   elements(xml, 'ban').filter(({ node, resource }) => node === machine && isOwn(resource))
 
 const blocking = (what: string, undo: string): Restriction => ({ what, undo, blocks: true })
-const deletion = (id = ''): string => `cibadmin --delete --xml-text '<rsc_location id="${id}"/>'`
+
+/** The id of a ban is that of its constraint, or of a rule in it. */
+const constraintOf = (xml: string, id = ''): string =>
+  /^id="([^"]*)"/.exec(xml.split('<rsc_location ').findLast((text, i) => i > 0 && text.includes(`id="${id}"`)) ?? '')?.[1] ?? id
 
 /** What a person has told Pacemaker about this balancer, or about all of them. */
 export const restrictionsIn = (status: Status): Restriction[] => {
@@ -49,7 +52,10 @@ export const restrictionsIn = (status: Status): Restriction[] => {
     if (target_role?.toLowerCase() === 'stopped') found.push(blocking(`${id} is disabled`, undo('target-role')))
     if (managed === 'false' && !isAnyInMaintenance) found.push(blocking(`${id} is not managed`, undo('is-managed')))
   }
-  const clear = (id = '', resource = ''): string => (id.startsWith('cli-') ? `crm_resource --clear --resource ${resource}` : deletion(id))
+  const clear = (id = '', resource = ''): string =>
+    id.startsWith('cli-')
+      ? `crm_resource --clear --resource ${resource}`
+      : `cibadmin --delete --xml-text '<rsc_location id="${constraintOf(xml, id)}"/>'`
   for (const { id, resource } of bansIn(status))
     if (!isOwn(id)) found.push(blocking(`the constraint ${id} keeps the address away`, clear(id, resource)))
   for (const { id, rsc, node, score = '' } of elements(xml, 'rsc_location'))
