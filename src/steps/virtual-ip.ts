@@ -89,7 +89,7 @@ export const settleVirtualIp: StepWork = {
     const seen = seenOf([await manager.changes.settle(siteOf(ctx, manager))])
     const silent = balancerNames(ctx).filter((name) => !all.some((one) => one.name === name))
     if (seen.state === 'done' && silent.length > 0 && manager.changes.start)
-      return { state: 'todo', reason: `${silent.join(' and ')} has not joined`, ...effects }
+      return { state: 'todo', reason: `${silent.join(' and ')} not joined yet`, ...effects }
     return { ...seen, ...effects }
   },
   run: async (ctx) => {

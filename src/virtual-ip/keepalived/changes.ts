@@ -1,4 +1,6 @@
+import { until } from '../../base/until.js'
 import { balancers, entryAddresses } from '../../model/cluster.js'
+import { problemError } from '../../model/problem.js'
 import { type Balancer, type Changes, type Host, heldBy, namesOf, type Site } from '../changes.js'
 import { keepalivedConfigPath as config, withPeers } from './config.js'
 
@@ -7,8 +9,24 @@ const unit = 'keepalived.service'
 const runs = ({ facts }: Balancer): boolean => facts.units[unit] === 'active' && facts.written.includes(config)
 const holds = ({ cluster }: Site, balancer: Balancer): boolean => heldBy(balancer, entryAddresses(cluster)).length > 0
 
-const start = (host: Host, awaited: readonly string[] = []): Promise<string> =>
-  host.run('virtual-ip/keepalived/start.sh', { addresses: awaited.join(' ') })
+const start = (host: Host): Promise<void> => host.sh(`systemctl enable --now --quiet ${unit}`)
+
+/** Longer than three adverts and the first checks of the proxy, with every timing. */
+const electionMs = 60_000
+
+/** Waits until keepalived holds every address on one of these balancers. Returns those on which it holds any. */
+const awaitHolders = ({ cluster, signal }: Site, running: readonly Balancer[]): Promise<Balancer[]> => {
+  const addresses = entryAddresses(cluster)
+  const look = async (): Promise<Balancer[] | undefined> => {
+    const held = await Promise.all(running.map(async (one) => (await one.run('virtual-ip/keepalived/held.sh')).split('\n')))
+    const holders = running.filter((_, i) => addresses.some((address) => held[i]?.includes(address)))
+    return addresses.every((address) => held.flat().includes(address)) ? holders : undefined
+  }
+  return until({ everyMs: 100, withinMs: electionMs, signal }, look, () => {
+    const stderr = `it does not take ${addresses.join(' and ')}`
+    throw problemError('balancer-start-failed', { units: unit, stderr }, { machine: running[0]?.name ?? '' })
+  })
+}
 
 /** Those with an address stop last, so that it moves only once. */
 const retire: Changes['retire'] = async (site, all, keeping) => {
@@ -49,7 +67,7 @@ export const changes: Changes = {
   },
 
   settle: async (site) => {
-    const idle = (await site.balancers()).filter((one) => !runs(one))
+    const idle = (await site.balancers()).filter(({ facts }) => facts.units[unit] !== 'active')
     if (idle.length === 0) return undefined
     return {
       reason: `keepalived does not run on ${namesOf(idle)}`,
@@ -61,11 +79,9 @@ export const changes: Changes = {
   claim: async (site, stepAside) => {
     const all = await site.balancers()
     const running = all.filter(runs)
-    const first = running.find((one) => holds(site, one)) ?? running[0] ?? all.find((one) => !holds(site, one)) ?? all[0]
-    if (!first) return []
-    for (const one of new Set([first, ...running])) await stepAside(one)
-    if (running.length <= 1) await start(first, entryAddresses(site.cluster))
-    return [...new Set([first, ...running])].map(({ name }) => name)
+    const first = running.length > 0 ? [] : [all.find((one) => !holds(site, one)) ?? all[0]].flatMap((one) => one ?? [])
+    for (const one of first) await stepAside(one).then(() => start(one))
+    return (await awaitHolders(site, [...running, ...first])).map(({ name }) => name)
   },
 
   // A standby adds no address while it hears the holder.

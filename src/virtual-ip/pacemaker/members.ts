@@ -96,7 +96,11 @@ export const nextChange = (site: Site, states: readonly MemberState[], { wanted,
     return { reason: move.reason, run: () => retire(host) }
   }
   if (!move) return undefined
-  const starting = startable.filter(({ address }) => move.members.some((one) => one.address === address))
+  // One that runs with the right key and list is about to join. Pacemaker can miss a request to stop while it starts.
+  const digest = joined.find(({ key }) => key !== undefined)?.key
+  const isJoining = ({ address }: Host): boolean =>
+    states.some((one) => one.host.address === address && one.key === digest && listText(one.listed) === listText(listed))
+  const starting = startable.filter((one) => move.members.some(({ address }) => address === one.address) && !isJoining(one))
   const run = async (): Promise<void> => {
     const key = await keyOf(site, joined)
     await Promise.all(starting.map((one) => join(site, one, key, listed)))

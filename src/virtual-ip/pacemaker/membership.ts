@@ -43,13 +43,13 @@ export const nextMove = ({ listed, present }: Membership, wanted: readonly Named
     return { kind: 'list', members: listed.filter((one) => one !== gone), reason: `${gone.name} at ${gone.address} is still a member` }
 
   const idle = listed.filter((one) => isWanted(one) && !isPresent(one) && startable.includes(one.address))
-  if (idle.length > 0) return { kind: 'start', members: idle, reason: `${idle.map(({ name }) => name).join(' and ')} has not joined` }
+  if (idle.length > 0) return { kind: 'start', members: idle, reason: `${idle.map(({ name }) => name).join(' and ')} not joined yet` }
 
   const isFree = (one: Named): boolean => !listed.some(({ name, address }) => name === one.name || address === one.address)
   const added = wanted.filter((one) => isFree(one) && startable.includes(one.address))
   if (added.length > 0) {
     const members = [...listed, ...added.map(({ name, address }) => ({ name, address, votes: 0 }))]
-    return { kind: 'list', members, reason: `${added.map(({ name }) => name).join(' and ')} is not a member yet` }
+    return { kind: 'list', members, reason: `${added.map(({ name }) => name).join(' and ')} not among the members yet` }
   }
 
   const learner = listed.find((one) => one.votes === 0 && isWanted(one) && isPresent(one))
