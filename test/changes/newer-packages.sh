@@ -12,6 +12,7 @@ for package in ${packages:?}; do
     [ ! -e "/var/lib/dpkg/info/$package.$script" ] || cp "/var/lib/dpkg/info/$package.$script" "$package/DEBIAN/$script"
   done
   [ ! -e "$package/etc/haproxy/haproxy.cfg" ] || echo '# new default of Debian' > "$package/etc/haproxy/haproxy.cfg"
+  [ ! -e "$package/etc/corosync/corosync.conf" ] || cp /etc/corosync/corosync.conf.before-quorate "$package/etc/corosync/corosync.conf"
   dpkg-query -W -f 'Package: ${Package}\nVersion: ${Version}+newer\nArchitecture: ${Architecture}\nMaintainer: ${Maintainer}\nDepends: ${Depends}\nDescription: newer\n' \
     "$package" > "$package/DEBIAN/control"
   dpkg-deb --build --root-owner-group -Znone "$package" "$package.deb" > /dev/null
