@@ -56,9 +56,8 @@ const runs: FaultReport[][] = []
 await withScratch('virtual-ip', async ({ root, withCluster }) => {
   for (const [i, kind] of kinds.entries()) {
     console.error(`${kind}: building the cluster`)
-    const text = initText({ name: kind, controlPlanes: 1, workers: 0, balancers: 3, zones: 3, timing: 'fast' }, kind)
-    // With one etcd member, the control that must fail cuts the path of the clients.
-    const ids = [...faults.flatMap((row) => row[i + 1] ?? []), 'probe-path-cut']
+    const text = initText({ name: kind, controlPlanes: 3, workers: 0, balancers: 3, zones: 3, timing: 'fast' }, kind)
+    const ids = faults.flatMap((row) => row[i + 1] ?? [])
     await withCluster(text, async (file) => {
       await quorate(['up', file])
       runs.push(await drill(file, ids, repeat, join(root, `${kind}-drill`)))

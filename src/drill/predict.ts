@@ -16,7 +16,7 @@ import { timingOf } from '../config/timing.js'
 import { seriousOutageMs } from '../doctor/finding.js'
 import type { FaultSpec, PredictionKey } from '../faults/fault.js'
 import { proxyOf } from '../faults/what-is-lost.js'
-import { apiServerCount, type Cluster, hasVirtualIp, podsUseBalancer, topologyOf, workers } from '../model/cluster.js'
+import { apiServerCount, type Cluster, etcdMachines, hasVirtualIp, podsUseBalancer, topologyOf, workers } from '../model/cluster.js'
 import { inTurn, nothing, type Span, slowestOf, span, unbounded } from '../model/span.js'
 import type { Timing } from '../model/timing.js'
 import type { Prediction } from '../report/drill-report.js'
@@ -164,8 +164,12 @@ export const predict = (key: PredictionKey, cluster: Cluster, probe?: string): P
 /** The prediction for an observed cluster includes its mistakes, so an outage within it can still be too long. */
 const headlineOf = (spec: FaultSpec, cluster: Cluster): Prediction => {
   const { predicted, expects } = spec
-  if (!cluster.observed) return predict(predicted, cluster, expects.headline)
-  const found = observedSpan(spanOf(predicted, cluster), spec, cluster, cluster.observed)
+  // A cut between two members of etcd also cuts the balancers on their machines.
+  const cutsBalancers =
+    spec.victim === 'etcd leader and a follower' && etcdMachines(cluster).filter(({ roles }) => roles.includes('balancer')).length > 1
+  const usual = slowestOf(spanOf(predicted, cluster), ...(cutsBalancers ? [managerLostMs(cluster, 'pair-cut')] : []))
+  if (!cluster.observed) return predictionOf(usual, expects.headline)
+  const found = observedSpan(usual, spec, cluster, cluster.observed)
   return { ...predictionOf(found, expects.headline), seriousMs: seriousOutageMs }
 }
 

@@ -10,6 +10,7 @@ export type OwnLoss =
   | 'vrrp-stopped'
   | 'membership-killed'
   | 'membership-cut'
+  | 'pair-cut'
   | 'majority-lost'
   | 'resources-killed'
   | 'resources-frozen'

@@ -72,7 +72,7 @@ export const faults: Faults = {
       description: 'The others reach both, so each of the two could form a majority with them. Only one may.',
       between: 'the holder and one other',
       packets,
-      predicted: 'membership-cut',
+      predicted: 'pair-cut',
     },
     {
       id: 'corosync-all-cut',

@@ -25,6 +25,14 @@ const holderLost = (timing: Timing): Span => {
 /** Clients still reach the holder until it lets go, which may be at once or at the end of its lease. */
 const membershipCut = (timing: Timing): Span => ({ ...holderLost(timing), lowMs: 0 })
 
+/** Two balancers do not hear each other, and the others hear both. Corosync needs up to two further rounds to exclude one of the two. */
+const pairCut = (timing: Timing): Span =>
+  inTurn(
+    membershipCut(timing),
+    span(0, 2 * pacemakerTimes(timing).consensusMs, ''),
+    'Corosync excludes one of the two, which may be the holder',
+  )
+
 /** The address is removed at once. The others notice at once too, because Corosync tells them. */
 const resourcesKilled = (timing: Timing): Span => {
   const { lookMs } = pacemakerTimes(timing)
@@ -47,6 +55,7 @@ export const outages: Outages = {
   own: {
     'membership-killed': holderLost,
     'membership-cut': membershipCut,
+    'pair-cut': pairCut,
     'majority-lost': () => unbounded('no balancer has the address without a majority'),
     'resources-killed': resourcesKilled,
     'resources-frozen': () => nothing('the address stays where it is'),
