@@ -86,7 +86,7 @@ const machineOf = (survey: Survey, { name, address, roles }: MachineSpec, machin
     proxy: roles.includes('balancer') ? proxyOf(survey, host, machines) : undefined,
     keepalived: keepalived && { ...startedBy(keepalived), config: keepalived.configs[0] ?? '' },
     otherTraffic: roles.includes('balancer') ? otherTrafficOn(survey, host) : undefined,
-    ...(programOf(host, 'pacemaker') ? { otherTraffic: `Pacemaker runs on ${name}, and may move its resources or fence the machine` } : {}),
+    resourceManager: programOf(host, 'pacemaker') && 'Pacemaker',
   })
 }
 

@@ -1,7 +1,6 @@
 import { timingOf } from '../config/timing.js'
 import { balancers, type Cluster, controlPlanes, etcdMachines, type MachineSpec, nodes, type Role, workers } from '../model/cluster.js'
 import { hasLogin } from '../model/condition.js'
-import { managerOf } from '../virtual-ip/managers.js'
 import type { FaultSpec, VictimRole } from './fault.js'
 
 /** The state of hosts right before a drill. What is absent was not observed, and excludes no fault. */
@@ -69,17 +68,6 @@ const failureInTheWay = (fault: FaultSpec, cluster: Cluster, { failing = [] }: H
 const restarts = ({ mechanism }: FaultSpec): boolean =>
   mechanism.kind === 'reboot' || (mechanism.kind === 'script' && ['kill-process', 'stop-unit'].includes(mechanism.script))
 
-/** The fault may disturb a balancer whose manager could do anything about it, such as switching the host off. */
-const unknownReaction = (fault: FaultSpec, cluster: Cluster): string | undefined => {
-  const manager = managerOf(cluster)
-  if (!cluster.observed || !manager || manager.faults.observedAs) return undefined
-  const disturbs =
-    fault.category === 'process' || fault.control
-      ? roleOfVictim[fault.victim] === 'balancer'
-      : candidatesOf(fault, cluster).some(({ roles }) => roles.includes('balancer'))
-  return disturbs ? `quorate did not configure ${manager.title}, which may fence the host or move other services` : undefined
-}
-
 /** Why a fault must not or cannot run on these hosts, not even on request. */
 export const obstacleOf = (fault: FaultSpec, cluster: Cluster, now: HostsNow): string | undefined => {
   if (fault.labOnly) return 'only machines made by quorate can be acted on from outside'
@@ -92,7 +80,7 @@ export const obstacleOf = (fault: FaultSpec, cluster: Cluster, now: HostsNow): s
   }
   const broken = cluster.observed?.findings.find(({ cannotStart, host = '' }) => cannotStart && names.includes(host))
   if (broken && restarts(fault)) return `a program of ${broken.host} would not start again (the finding ${broken.rule} of quorate doctor)`
-  return unknownReaction(fault, cluster) ?? failureInTheWay(fault, cluster, now)
+  return failureInTheWay(fault, cluster, now)
 }
 
 const takesDns = (fault: FaultSpec, cluster: Cluster, { dns = [] }: HostsNow): string | undefined => {
@@ -106,6 +94,15 @@ const takesOtherTraffic = (fault: FaultSpec, cluster: Cluster): string | undefin
   if (fault.category === 'process' && roleOfVictim[fault.victim] !== 'balancer') return undefined
   const [use] = candidatesOf(fault, cluster).flatMap(({ name }) => cluster.observed?.machines[name]?.otherTraffic ?? [])
   return use && `it also interrupts other traffic, because ${use}`
+}
+
+/** Any program of such a host can be one of its resources. */
+const mayBeFenced = (fault: FaultSpec, cluster: Cluster): string | undefined => {
+  const [reason] = candidatesOf(fault, cluster).flatMap(({ name }) => {
+    const manager = cluster.observed?.machines[name]?.resourceManager
+    return manager ? `${manager} runs on ${name}, and may move its resources or fence the machine` : []
+  })
+  return reason
 }
 
 /** A node renews its lease after a quarter of its duration, so that much of the grace period may be over when the API fails. */
@@ -123,5 +120,5 @@ export const harmOf = (fault: FaultSpec, cluster: Cluster, now: HostsNow): strin
   if (declared) return declared
   if (victim === 'virtual IP holder' && balancers(cluster).length < 2)
     return 'the cluster does not survive it, because it has only one balancer'
-  return takesOtherTraffic(fault, cluster) ?? takesDns(fault, cluster, now)
+  return mayBeFenced(fault, cluster) ?? takesOtherTraffic(fault, cluster) ?? takesDns(fault, cluster, now)
 }

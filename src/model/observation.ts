@@ -39,6 +39,8 @@ export interface ObservedMachine {
   keepalived?: StartedBy & { config: string }
   /** What else a fault of this machine would disturb: "keepalived also holds 192.0.2.20". */
   otherTraffic?: string
+  /** A program that reacts to failures on this machine in ways that quorate cannot predict: "Pacemaker". */
+  resourceManager?: string
 }
 
 /** A finding of `quorate doctor`, as far as a report needs it. */

@@ -9,7 +9,6 @@ import type { FaultReport } from '../../src/report/drill-report.js'
 import { judgeFault } from '../../src/report/verdict.js'
 import { holderLines } from '../../src/report/virtual-ip.js'
 import { example } from '../faults/support/examples.js'
-import { kubeadmObserved } from '../kubeadm-observed.js'
 
 const moments = { plannedMs: 0, brokenMs: 1000, healedMs: 6000, toMs: 8000, redundancyBackMs: 9000 }
 const endMs = 9100
@@ -135,11 +134,5 @@ describe('the faults of a cluster', () => {
     expect(planOf(pacemaker, false, { only: ['corosync-all-cut'] }).ids).toContain('corosync-all-cut')
     expect(planOf(keepalived, true).why['holder-deaf']).toContain('--only')
     expect(planOf(keepalived, true, { only: ['holder-deaf'] }).ids).toContain('holder-deaf')
-  })
-
-  it('leave the Pacemaker of somebody else alone, even on request', () => {
-    const only = ['corosync-kill', 'proxy-freeze', 'holder-isolated', 'holder-reboot']
-    const { why } = planOf({ ...kubeadmObserved(), balancer: 'haproxy-pacemaker' }, false, { only })
-    for (const id of only) expect(why[id], id).toContain('may fence the host')
   })
 })

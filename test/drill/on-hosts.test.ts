@@ -104,6 +104,14 @@ describe('the faults of an observed cluster', () => {
     expect(planOf(cluster, { only: ['proxy-kill'] }).risks).toEqual([{ id: 'proxy-kill', because: expect.stringContaining('10.99.0.80') }])
   })
 
+  it('spare every program of a machine that a resource manager may fence', () => {
+    const cluster = kubeadmObserved()
+    expect(planOf(cluster).ids).toEqual(expect.arrayContaining(['apiserver-kill', 'etcd-leader-kill']))
+    cluster.observed.machines['cp-2'] = { resourceManager: 'Pacemaker' }
+    for (const id of ['apiserver-kill', 'etcd-leader-kill']) expect(planOf(cluster).why(id)).toContain('Pacemaker runs on cp-2')
+    expect(planOf(cluster).ids).toContain('proxy-kill')
+  })
+
   it('take no pod out of its Service', () => {
     const impatient = planOf(kubeadmObserved({ monitorGraceMs: 20_000 }))
     for (const id of ['workers-cut', 'apiserver-freeze', 'control-plane-isolated']) {
