@@ -47,8 +47,10 @@ describe('the tree of phases', () => {
 
 describe('a plan', () => {
   it('is empty after it was applied, in any cluster; and planning writes nothing', async () => {
+    // These machines cannot run Corosync. test/changes/pacemaker.test.ts tests the same on real ones.
+    const withoutCorosync = clusters.filter(({ balancer }) => balancer !== 'haproxy-pacemaker')
     await fc.assert(
-      fc.asyncProperty(clusters, async (cluster) => {
+      fc.asyncProperty(withoutCorosync, async (cluster) => {
         const world = fakeWorld(cluster)
         try {
           const before = await world.session(true)
