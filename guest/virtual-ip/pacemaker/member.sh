@@ -11,7 +11,7 @@
 #   units      the services, in the order of their start. The first one is Corosync
 #   key        start: replaces the key, in base64
 #   cib        start: a <configuration>, whose options a new Pacemaker uses while it waits for the others
-#   node       forget: an id
+#   node       forget: a name or an id
 : "${verb:?}" "${units:?}" "${key=}" "${cib=}" "${node=}"
 set -eu
 key_file=/etc/corosync/authkey

@@ -11,8 +11,8 @@ export interface MemberState<H extends Host = Host> extends Membership {
   isQuorate: boolean
   /** Services that do not run. */
   idle: string[]
-  /** Ids of the nodes that Pacemaker remembers. */
-  remembered: number[]
+  /** The nodes that Pacemaker remembers. */
+  remembered: { id: number; name: string | undefined }[]
 }
 
 /** Parses the output of `state` in guest/virtual-ip/pacemaker/member.sh. */
@@ -35,7 +35,10 @@ export const parseMemberState = <H extends Host>(host: H, text: string): MemberS
     isChanged: /^changed$/m.test(text),
     isQuorate: /^Quorate: +Yes/m.test(text),
     idle: all(/^idle (\S+)$/gm),
-    remembered: all(/<node [^>]*?\bid="(\d+)"/g).map(Number),
+    remembered: all(/<node (.*)>/g).map((node) => ({
+      id: Number(/\bid="(\d+)"/.exec(node)?.[1]),
+      name: /\buname="(.*?)"/.exec(node)?.[1],
+    })),
   }
 }
 

@@ -78,12 +78,11 @@ export const nextChange = (site: Site, states: readonly MemberState[], { wanted,
   if (behind) return list(`Corosync on ${behind.host.name} has another configuration than it should`, listed)
 
   for (const { host, remembered } of joined) {
-    const node = remembered.find((id) => !listed.some(({ address }) => nodeIdOf(address) === id))
-    if (node === undefined) continue
-    return {
-      reason: `Pacemaker remembers the node ${node}`,
-      run: async () => void (await tell(site, host, 'forget', { node: String(node) })),
-    }
+    const stale = remembered.find(({ id }) => !listed.some(({ address }) => nodeIdOf(address) === id))
+    if (!stale) continue
+    // Only a removal by name also clears the cache of Pacemaker's controller.
+    const node = stale.name && !listed.some(({ name }) => name === stale.name) ? stale.name : String(stale.id)
+    return { reason: `Pacemaker remembers the node ${node}`, run: async () => void (await tell(site, host, 'forget', { node })) }
   }
 
   const addresses = startable.map(({ address }) => address)
