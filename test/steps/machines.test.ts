@@ -132,6 +132,13 @@ describe('the files of a machine', () => {
     expect(await state()).toBe('done')
   })
 
+  it('restart only Corosync if Pacemaker, which restarts with it, has new files too', async () => {
+    const units = ['corosync.service', 'pacemaker.service']
+    const changed = units.map((unit) => ({ path: `/etc/systemd/system/${unit}.d/quorate.conf`, content: 'new', unit }))
+    const said = await world(units, undefined, changed).configure()
+    expect(said.filter((line) => line.includes('restart'))).toEqual(['systemctl restart corosync.service'])
+  })
+
   it('restart haproxy only once if the address of its listening socket changes', async () => {
     const changed: ManagedFile[] = [
       { path: '/etc/haproxy/haproxy.cfg', content: 'bind 10.99.0.9', unit: 'haproxy.service', action: 'reload' },

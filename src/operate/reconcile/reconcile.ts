@@ -194,7 +194,7 @@ const reconcileOnce = async ({ target, options, baseline }: Context<ApplyOptions
       overwrite: options.overwrite,
       acceptLoss: options.acceptLoss,
       excused: options.excused,
-      upload: async (machine) => uploader(cluster, fleet, await bundle(), emit)(machine),
+      upload: async (machine) => uploader(cluster, fleet, await bundle(), emit, options.signal)(machine),
       uploadToHost: async (node) => hostedUploader(cluster, await bundle())(node),
     })
     close = session.close
