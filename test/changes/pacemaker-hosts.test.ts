@@ -29,7 +29,7 @@ echo 'deb [trusted=yes] file:/srv/packages ./' > /etc/apt/sources.list`
 const firewall = `nft 'add table inet filter; add chain inet filter input { type filter hook input priority 0; };
   add rule inet filter input iif != lo udp dport 5405 drop'`
 const config = '/etc/corosync/corosync.conf'
-const ownersState = `sha256sum /etc/corosync/*.*; ls /etc/corosync; systemctl is-enabled corosync pacemaker; systemctl is-active corosync pacemaker`
+const ownersState = `find /etc/corosync -type f -exec sha256sum {} +; systemctl is-enabled corosync pacemaker; systemctl is-active corosync pacemaker`
 
 const on = async (host: string, script: string): Promise<string> =>
   (await lab.fleet.machine(host).sh(`${script}\ntrue`, { timeoutMs: 300_000 })).stdout
