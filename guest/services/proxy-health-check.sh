@@ -66,4 +66,4 @@ for ((n = 0; n < probes; n++)); do
   esac
 done
 # When the last probe failed, one more decides.
-((failures == 0)) || probe
+((failures == 0)) || probe || { (($? == 2)) && restarted; }

@@ -4,6 +4,7 @@
 # Started
 #   by Pacemaker, with start, stop, monitor or meta-data
 #   by quorum-watch, and by systemd when Corosync or Pacemaker has ended, with let-go, which removes the addresses
+#   by systemd when Pacemaker has ended, with ended
 # /etc/quorate/virtual-ip sets
 #   addresses  the virtual IPs
 #   margin_ms  how long a member that Corosync has lost may still have them
@@ -48,6 +49,14 @@ case $1 in
     for address in $addresses; do
       ip -o -4 address show to "$address/32" | while read -r _ interface _ found _; do ip -4 address del "$found" dev "$interface"; done
     done
+    ;;
+  ended)
+    # If only Pacemaker has failed, the others may still send it an action, and wait a minute for the result. They stop waiting when this member
+    # leaves Corosync. systemd starts both again. quorate removes the turn before it ends Pacemaker itself.
+    if [ -e $turn ] && [ "${SERVICE_RESULT:-}" != success ] && timeout 1 corosync-quorumtool -s > /dev/null 2>&1; then
+      systemctl kill --kill-who=main corosync.service
+    fi
+    "$0" stop
     ;;
   meta-data)
     cat << 'END'

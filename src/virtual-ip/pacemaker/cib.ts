@@ -40,6 +40,8 @@ const options = (times: PacemakerTimes, id = `${idPrefix}options`): CibObject =>
       'stonith-enabled': 'false',
       'no-quorum-policy': 'stop',
       'dc-deadtime': duration(times.deadtimeMs),
+      // Added to the timeout of an action whose result does not arrive. The default is a minute.
+      'cluster-delay': duration(times.tokenMs + times.consensusMs),
       // Pacemaker would delay actions on a busy machine.
       'load-threshold': '1000%',
       'pe-input-series-max': 100,

@@ -46,7 +46,7 @@ StartLimitIntervalSec=0
 
 [Service]
 ExecStopPost=-${turnAgentPath} let-go
-ExecStopPost=-${turnAgentPath} stop
+ExecStopPost=-${turnAgentPath} ended
 Restart=always
 RestartSec=${restartMs}ms
 # Without fencing, no part of Pacemaker may stay behind, and a stop must not hold up a reboot.

@@ -35,8 +35,12 @@ const pairCut = (timing: Timing): Span =>
 
 /** The address is removed at once. The others notice at once too, because Corosync tells them. */
 const resourcesKilled = (timing: Timing): Span => {
-  const { lookMs } = pacemakerTimes(timing)
-  return span(lookMs, decisionMs + lookMs + startMs, 'Pacemaker on the other balancers has to decide')
+  const { lookMs, marginMs } = pacemakerTimes(timing)
+  return span(
+    lookMs,
+    Math.max(marginMs, decisionMs + lookMs) + startMs + lookMs,
+    'the holder leaves Corosync, and the others have to decide',
+  )
 }
 
 /** Another machine announces the address up to three times, one second apart. The holder does so with each test of it. */
