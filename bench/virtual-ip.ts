@@ -35,11 +35,13 @@ const faults: [words: string, keepalived: string | undefined, pacemaker: string]
   both('another machine claims the address', 'rogue-virtual-ip'),
 ]
 
-const seconds = (ms: number): string => `${ms < 995 ? Math.round(ms / 10) / 100 : Math.round(ms / 100) / 10} s`
+const seconds = (ms: number): string => (ms > 0 && ms < 10 ? 'under 0.01 s' : `${(ms / 1000).toFixed(ms < 995 ? 2 : 1)} s`)
 
 const outageOf = (id: string, all: readonly FaultReport[]): string => {
-  const { span, untilRevert } = requireRow(id, all, repeat)
+  const { span, longest, untilRevert } = requireRow(id, all, repeat)
   if (untilRevert > 0 || all.some((one) => one.id === id && one.apiExpected === 'unreachable')) return 'until the repair'
+  if (span.median > 2 * longest.median && all.some((one) => one.id === id && one.predicted.repeats))
+    return `${seconds(longest.median)}, repeatedly`
   return span.max === 0 ? 'none' : `${seconds(span.median)}${span.min < span.max ? ` (${seconds(span.min)} to ${seconds(span.max)})` : ''}`
 }
 
@@ -49,7 +51,7 @@ const holdersOf = (id: string, all: readonly FaultReport[]): string => {
   if (thaws.length > 0) return `${seconds(median(thaws))} after the thaw`
   const longestMs = Math.max(...seen.map(({ splitMs }) => splitMs))
   if (longestMs === 0) return seen.some(({ possibleSplitMs }) => possibleSplitMs) ? 'not known' : 'never'
-  return seen.some(({ splitExpected }) => splitExpected) ? 'until the repair' : seconds(Math.max(10, longestMs))
+  return seen.some(({ splitExpected }) => splitExpected) ? 'until the repair' : seconds(longestMs)
 }
 
 const runs: FaultReport[][] = []

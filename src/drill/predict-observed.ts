@@ -17,7 +17,7 @@ const losesStore = (key: PredictionKey, cluster: Cluster): boolean =>
 const shows = (spec: FaultSpec, named: string, cluster: Cluster): boolean => {
   const key = faultTable.find(({ id }) => id === named)?.predicted
   if (named === spec.id) return true
-  if (key === undefined || key === 'nothing' || key === 'vrrp-killed') return false
+  if (key === undefined || key === 'nothing' || key === 'vrrp-killed' || key === 'vrrp-split') return false
   // To a proxy, a server without its store is one that does not respond.
   return key === spec.predicted || (key === 'api-server-frozen' && losesStore(spec.predicted, cluster))
 }
@@ -65,7 +65,7 @@ export const observedSpan = (usual: Span, spec: FaultSpec, cluster: Cluster, obs
     ...proxyDelay(spec, cluster, observed),
     ...(key === 'proxy-killed' ? [serviceRestart] : []),
     // A program that starts again removes the address before a standby has missed it.
-    ...(manager && key === 'vrrp-killed' ? [manager.outages.holderLost(observed.timing, 2)] : []),
+    ...(manager && (key === 'vrrp-killed' || key === 'vrrp-split') ? [manager.outages.holderLost(observed.timing, 2)] : []),
   )
   const isRestarted = spec.mechanism.kind === 'script' && spec.mechanism.script === 'kill-process' && ofMember.includes(key)
   return isRestarted && !Number.isFinite(found.highMs) ? podRestart : found

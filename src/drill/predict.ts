@@ -168,9 +168,10 @@ const headlineOf = (spec: FaultSpec, cluster: Cluster): Prediction => {
   const cutsBalancers =
     spec.victim === 'etcd leader and a follower' && etcdMachines(cluster).filter(({ roles }) => roles.includes('balancer')).length > 1
   const usual = slowestOf(spanOf(predicted, cluster), ...(cutsBalancers ? [managerLostMs(cluster, 'pair-cut')] : []))
-  if (!cluster.observed) return predictionOf(usual, expects.headline)
+  const repeats = predicted === 'vrrp-split' ? { repeats: true as const } : {}
+  if (!cluster.observed) return { ...predictionOf(usual, expects.headline), ...repeats }
   const found = observedSpan(usual, spec, cluster, cluster.observed)
-  return { ...predictionOf(found, expects.headline), seriousMs: seriousOutageMs }
+  return { ...predictionOf(found, expects.headline), ...repeats, seriousMs: seriousOutageMs }
 }
 
 /** The prediction for the main class of clients of a fault, and the limits of the other classes. */

@@ -112,6 +112,8 @@ export interface Prediction {
   worstMs: number | null
   /** The formula with its values. */
   formula: string
+  /** Short outages repeat until the revert, so `worstMs` limits the longest run of failures, not the time from the first to the last. */
+  repeats?: true
   /** An outage of this length fails even if it was predicted. */
   seriousMs?: number
 }

@@ -28,20 +28,21 @@ export const returnedInTime = (fault: Pick<FaultReport, 'times'>, probe: ProbeRe
 
 const outageReasons = (fault: Unjudged, headline: ProbeResult): Reason[] => {
   const reasons: Reason[] = []
-  const { worstMs, seriousMs } = fault.predicted
+  const { worstMs, seriousMs, repeats } = fault.predicted
+  const [outageMs, what] = repeats ? [headline.longestMs, 'without a success'] : [headline.spanMs, 'from first to last failure']
   const isByDesign = fault.apiExpected === 'unreachable'
   if (isByDesign ? headline.failed > 0 && headline.returnedMs === undefined : !returnedInTime(fault, headline)) {
     const how = headline.returnedMs === undefined ? 'did not recover' : 'recovered only after the fault was reverted'
     reasons.push({ kind: 'service-never-returned', says: `${headline.probe}: service ${how}` })
-  } else if (worstMs !== null && headline.spanMs > worstMs + headline.uncertaintyMs)
+  } else if (worstMs !== null && outageMs > worstMs + headline.uncertaintyMs)
     reasons.push({
       kind: 'outage-over-budget',
-      says: `${headline.probe}: ${milliseconds(headline.spanMs)} from first to last failure, predicted at most ${milliseconds(worstMs)}`,
+      says: `${headline.probe}: ${milliseconds(outageMs)} ${what}, predicted at most ${milliseconds(worstMs)}`,
     })
-  else if (seriousMs !== undefined && headline.spanMs >= seriousMs)
+  else if (seriousMs !== undefined && outageMs >= seriousMs)
     reasons.push({
       kind: 'outage-serious',
-      says: `${headline.probe}: ${milliseconds(headline.spanMs)} from first to last failure; one fault must cause less than ${milliseconds(seriousMs)}`,
+      says: `${headline.probe}: ${milliseconds(outageMs)} ${what}; one fault must cause less than ${milliseconds(seriousMs)}`,
     })
   for (const probe of fault.measured)
     if (probe !== headline && probe.budgetMs !== undefined && probe.spanMs > probe.budgetMs + probe.uncertaintyMs)

@@ -7,6 +7,7 @@ export type Outage = (timing: Timing, balancerCount: number) => Span
 /** Losses of the manager's own programs and traffic. Each manager predicts those that its faults name. */
 export type OwnLoss =
   | 'vrrp-killed'
+  | 'vrrp-split'
   | 'vrrp-stopped'
   | 'membership-killed'
   | 'membership-cut'

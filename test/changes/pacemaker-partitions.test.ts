@@ -7,7 +7,7 @@ import { expectProven } from '../lab/proven.js'
 const name = 't-partitions'
 const { write, run, ok, ssh } = clusters(name)
 const file = write(name, initText({ name, controlPlanes: 3, workers: 0, balancers: 0, zones: 3 }, 'haproxy-pacemaker'))
-const partitions = ['holder-isolated', 'holder-deaf', 'corosync-holder-cut', 'corosync-pair-cut', 'corosync-all-cut']
+const partitions = ['holder-isolated', 'holder-deaf', 'corosync-holder-cut', 'corosync-pair-cut', 'corosync-all-cut', 'pacemaker-kill']
 /** In this fault, the test itself gives the address to two machines. */
 const spoiled = 'holder-mute'
 

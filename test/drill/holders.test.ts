@@ -96,6 +96,14 @@ it('expects no holder without a majority, and the service back after the revert'
   expect(judged(fault(0))).toEqual(['fail', 'virtual-ip-kept'])
 })
 
+it('limits each run of failures if short outages repeat by design', () => {
+  const predicted = { probe: 'new connection', worstMs: 500, formula: '' }
+  const failures = (longestMs: number) => ({ failed: 11, spanMs: 5000, longestMs, returnedMs: 5900, uncertaintyMs: 20 })
+  expect(judged({ predicted: { ...predicted, repeats: true } }, failures(30))).toEqual(['pass'])
+  expect(judged({ predicted: { ...predicted, repeats: true } }, failures(900))).toEqual(['fail', 'outage-over-budget'])
+  expect(judged({ predicted }, failures(30))).toEqual(['fail', 'outage-over-budget'])
+})
+
 describe('the faults of a cluster', () => {
   const keepalived = example('three-machines')
   const pacemaker: Cluster = { ...keepalived, balancer: 'haproxy-pacemaker' }
