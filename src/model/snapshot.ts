@@ -1,0 +1,148 @@
+import type { Verdict } from './check.js'
+import type { BalancerKind, Role } from './cluster.js'
+
+/** When a part was observed, and from when on it must not count as current. Milliseconds since the epoch, on this computer's clock. */
+export interface Seen {
+  atMs: number
+  staleAtMs: number
+}
+
+export const isCurrent = (part: Seen | undefined, nowMs: number): boolean => part !== undefined && nowMs < part.staleAtMs
+
+export interface WatchedCluster {
+  name: string
+  /** The version of Kubernetes that the cluster should run. */
+  version: string
+  /** `address:port`. */
+  endpoint: string
+  balancer: BalancerKind
+  /** quorate did not build it. */
+  observed: boolean
+  /** The cluster in which its control plane runs as pods. */
+  hostedBy?: string
+}
+
+export interface WatchedApiServer extends Seen {
+  ready: boolean
+  version?: string
+  /** Why it is not ready. */
+  reason?: string
+}
+
+export interface WatchedMember extends Seen {
+  /** `no-leader`: it responds, but is not part of a quorum. */
+  state: 'leader' | 'follower' | 'learner' | 'no-leader' | 'down'
+  version?: string
+  sizeBytes?: number
+  reason?: string
+}
+
+export interface WatchedProxy extends Seen {
+  running: boolean
+  /** `machine` is the name of the server in the proxy's configuration. Empty if the proxy does not tell. */
+  backends: { machine: string; up: boolean }[]
+  /** `ready`, or why it cannot take over the virtual IP. */
+  standby?: string
+}
+
+export interface WatchedNode extends Seen {
+  ready: boolean
+  /** Of its kubelet. */
+  version: string
+  cordoned: boolean
+}
+
+/** A part is absent if the machine does not have it, or if it was never seen. */
+export interface WatchedMachine {
+  name: string
+  address: string
+  zone?: string
+  roles: Role[]
+  /** Whether it responds over SSH. */
+  ssh?: Seen & { reachable: boolean; reason?: string }
+  apiServer?: WatchedApiServer
+  etcd?: WatchedMember
+  proxy?: WatchedProxy
+  node?: WatchedNode
+}
+
+export interface WatchedVirtualIp extends Seen {
+  address: string
+  /** The balancers that have it and respond. One in a healthy cluster. */
+  holders: string[]
+  /** The balancers that do not respond. They may have it or not. */
+  silent: string[]
+  /** When the watcher last saw it on another balancer than before. */
+  movedAtMs?: number
+}
+
+export type LayerName = 'etcd' | 'api-server' | 'balancer'
+
+export interface WatchedLayer extends Seen {
+  layer: LayerName
+  total: number
+  /** Those that were seen to serve. */
+  serving: number
+  needed: number
+  /** `serving` minus `needed`: how many more may fail. Negative = the layer is lost, or cannot be reached from this computer. */
+  survives: number
+}
+
+export interface WatchedCheck {
+  id: string
+  claim: string
+  verdict: Verdict | 'NotApplicable'
+  evidence: string
+  notes?: string[]
+  /** These four are present if the verdict is False or Unknown. `remedy` is text, with the commands to type. */
+  code?: string
+  severity?: 'error' | 'warning'
+  remedy?: string
+  machines?: string[]
+}
+
+/** Something that needs attention at a known time. */
+export interface Due {
+  kind: 'certificate' | 'authority' | 'backup' | 'proof' | 'drill' | 'set-aside'
+  /** For example "/etc/kubernetes/pki/apiserver.crt on cp-1". */
+  what: string
+  /** When it last happened: the newest backup, proof or drill, the oldest thing set aside. Absent = never, or not this kind. */
+  lastMs?: number
+  /** When it expires or is expected next. Absent = no deadline. */
+  dueMs?: number
+  /** It needs attention now. */
+  soon: boolean
+  command?: string
+}
+
+/** What `quorate plan` would do. */
+export interface Drift extends Seen {
+  /** The number of steps. 0 = the cluster is as its file says. */
+  steps: number
+  /** The number of files and objects that a person has edited. */
+  edits: number
+  /** The first 20 of the steps. */
+  first: { title: string; machine?: string; reason?: string }[]
+}
+
+/** What a watcher knows about a cluster, as plain data. A part that is absent is unknown. A part that is not `isCurrent` is stale. */
+export interface Snapshot {
+  v: 1
+  /** When this value was made. */
+  atMs: number
+  cluster: WatchedCluster
+  machines: WatchedMachine[]
+  /** Also absent if the cluster has none. */
+  virtualIp?: WatchedVirtualIp
+  /** /readyz through the endpoint. */
+  endpoint?: Seen & { ready: boolean; latencyMs?: number; reason?: string }
+  /** The leaders of kube-controller-manager and kube-scheduler. `holder` is a machine or a pod, and absent if the lease has expired. */
+  leases?: Seen & { items: { name: string; holder?: string; transitions: number }[] }
+  /** Without the layers that the cluster does not have, or that were not seen yet. */
+  layers: WatchedLayer[]
+  checks?: Seen & { items: WatchedCheck[] }
+  due?: Seen & { items: Due[] }
+  drift?: Drift
+  /** What keeps the watcher itself from looking, such as a cluster file with an error. */
+  troubles: string[]
+}
