@@ -1,9 +1,11 @@
 // Bundles each program in a folder of compiled modules into one file, and the parts that it loads later. Replaces DIST/cli/main.js and so
 // on, and keeps the single modules for the library. Reading hundreds of small files would take most of the time of a short command.
+// The page of the dashboard is bundled from src/page into DIST/page/app.js and app.css.
 // DIST/THIRD-PARTY.txt lists the bundled packages with their licences.
 //   node scripts/bundle-programs.mjs DIST
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve, sep } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { rolldown } from 'rolldown'
 
 const dist = resolve(process.argv[2] ?? 'dist')
@@ -20,13 +22,25 @@ const { output } = await bundle.write({
   chunkFileNames: 'programs/[name]-[hash].js',
 })
 
+const bundlePage = async (source) => {
+  if (!existsSync(source)) return []
+  const page = await rolldown({ input: join(source, 'app.tsx'), platform: 'browser', tsconfig: join(source, 'tsconfig.json') })
+  const written = await page.write({ file: join(dist, 'page/app.js'), format: 'iife', minify: true })
+  const { colours } = await import(pathToFileURL(join(dist, 'report/html/style.js')).href)
+  const own = readdirSync(source).filter((name) => name.endsWith('.css'))
+  const sheets = [new URL(import.meta.resolve('uplot/dist/uPlot.min.css')), ...own.sort().map((name) => join(source, name))]
+  writeFileSync(join(dist, 'page/app.css'), [colours, ...sheets.map((file) => readFileSync(file, 'utf8'))].join('\n'))
+  return written.output
+}
+const page = await bundlePage(join(import.meta.dirname, '../src/page'))
+
 const within = `${sep}node_modules${sep}`
 const packageOf = (module) => {
   const start = module.lastIndexOf(within) + within.length
   const words = module.slice(start).split(sep)
   return join(module.slice(0, start), ...words.slice(0, words[0]?.startsWith('@') ? 2 : 1))
 }
-const modules = output.flatMap((file) => ('moduleIds' in file ? file.moduleIds : []))
+const modules = [...output, ...page].flatMap((file) => ('moduleIds' in file ? file.moduleIds : []))
 const packages = [...new Set(modules.filter((id) => id.includes(within)).map(packageOf))].sort()
 const notice = (folder) => {
   const { name, version, license } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))

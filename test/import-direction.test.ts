@@ -6,7 +6,7 @@ const src = resolve(import.meta.dirname, '../src')
 
 /** Ranks from outside to inside. A folder imports only folders of its own rank or further down. */
 const ranks: readonly (readonly string[])[] = [
-  ['index', 'cli', 'server'],
+  ['index', 'cli', 'server', 'page'],
   ['operate'],
   ['adopt'],
   ['drill', 'advise'],
@@ -39,7 +39,7 @@ const folderOf = (file: string): string => {
 
 const arrows = (): Arrow[] =>
   readdirSync(src, { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.ts'))
+    .filter((name) => /\.tsx?$/.test(name))
     .flatMap((name) => {
       const file = join(src, name)
       const text = readFileSync(file, 'utf8')

@@ -28,7 +28,7 @@ export const stages = [
   { name: 'tools', command: ['scripts/install-packages', ...tools], minutes: 15, root: true, optional: true },
   { name: 'lint', command: ['node_modules/.bin/biome', 'check', '.'], minutes: 10, beside: true },
   { name: 'guest', command: ['scripts/check-guest'], minutes: 10, beside: true },
-  { name: 'types', command: ['node_modules/.bin/tsc', '-p', 'tsconfig.json', '--noEmit'], minutes: 10 },
+  { name: 'types', command: ['npm', 'run', '--silent', 'types'], minutes: 10 },
   { name: 'unit', owns: of('unit', 'timed'), minutes: 20, needs: ['build', 'tools'] },
   { name: 'package', owns: of('package'), minutes: 20, needs: ['tools'] },
   { name: 'bundle', command: prepared('bundle'), minutes: 60, needs: ['build'] },

@@ -36,7 +36,16 @@ it('the archive has everything that quorate reads, and no sources or tests', () 
     .split('\n')
     .map((path) => path.replace(/^package\//, ''))
   const read = ['guest', 'bundle'].flatMap((folder) => run(packageFile('.'), ['find', folder, '-type', 'f']).trim().split('\n'))
-  const wanted = ['dist/cli/main.js', 'dist/THIRD-PARTY.txt', 'README.md', 'LICENSE', 'CHANGELOG.md', ...read]
+  const wanted = [
+    'dist/cli/main.js',
+    'dist/page/app.js',
+    'dist/page/app.css',
+    'dist/THIRD-PARTY.txt',
+    'README.md',
+    'LICENSE',
+    'CHANGELOG.md',
+    ...read,
+  ]
   expect(wanted.filter((path) => !files.includes(path))).toEqual([])
   expect(files.filter((path) => /^(src|test|node_modules|\.quorate)\//.test(path))).toEqual([])
 })

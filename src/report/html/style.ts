@@ -16,9 +16,12 @@ const dark = `
 --track:#33404d;--ok:#2d6a4b;--force:#4a2a2b;--void:#56616d;
 --owner:#5c7089;--h0:#3b6fb5;--h1:#8a5cc7;--h2:#17808e;--h3:#a85a14;--h4:#5d6f2e;--h5:#a8447f`
 
+/** The colours, which the page of the dashboard uses too. */
+export const colours = `:root{color-scheme:light dark;${light}}
+@media (prefers-color-scheme:dark){:root{${dark}}}`
+
 export const style = `
-:root{color-scheme:light dark;${light}}
-@media (prefers-color-scheme:dark){:root{${dark}}}
+${colours}
 @media print{:root{color-scheme:light;${light};--page:#fff}}
 *{box-sizing:border-box}
 html{-webkit-text-size-adjust:100%;scroll-behavior:smooth}

@@ -1,0 +1,3 @@
+import { render } from 'preact'
+
+render(<p>Connecting to quorate…</p>, document.body)
