@@ -5,6 +5,7 @@ import { egressSettings } from './egress.js'
 import { etcdSettings } from './etcd.js'
 import { keepSettings, machineKeepSettings } from './keep.js'
 import { machineSettings } from './machine.js'
+import { metricsSettings } from './metrics.js'
 import { endpointNameSettings, zoneSubnetSettings } from './names.js'
 import { dnsSettings, machineNodeSettings, nodeSettings } from './nodes.js'
 import { securitySettings } from './security.js'
@@ -22,6 +23,7 @@ export const sections = {
     ...egressSettings,
     ...nodeSettings,
     ...addonSettings,
+    ...metricsSettings,
     ...keepSettings,
   },
   endpoint: {
