@@ -30,7 +30,8 @@ const outageReasons = (fault: Unjudged, headline: ProbeResult): Reason[] => {
   const reasons: Reason[] = []
   const { worstMs, seriousMs, repeats } = fault.predicted
   const [outageMs, what] = repeats ? [headline.longestMs, 'without a success'] : [headline.spanMs, 'from first to last failure']
-  const isByDesign = fault.apiExpected === 'unreachable'
+  // The last of the repeated outages may coincide with the revert.
+  const isByDesign = fault.apiExpected === 'unreachable' || repeats
   if (isByDesign ? headline.failed > 0 && headline.returnedMs === undefined : !returnedInTime(fault, headline)) {
     const how = headline.returnedMs === undefined ? 'did not recover' : 'recovered only after the fault was reverted'
     reasons.push({ kind: 'service-never-returned', says: `${headline.probe}: service ${how}` })

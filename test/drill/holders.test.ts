@@ -101,6 +101,7 @@ it('limits each run of failures if short outages repeat by design', () => {
   const failures = (longestMs: number) => ({ failed: 11, spanMs: 5000, longestMs, returnedMs: 5900, uncertaintyMs: 20 })
   expect(judged({ predicted: { ...predicted, repeats: true } }, failures(30))).toEqual(['pass'])
   expect(judged({ predicted: { ...predicted, repeats: true } }, failures(900))).toEqual(['fail', 'outage-over-budget'])
+  expect(judged({ predicted: { ...predicted, repeats: true } }, { ...failures(30), returnedMs: 6010 })).toEqual(['pass'])
   expect(judged({ predicted }, failures(30))).toEqual(['fail', 'outage-over-budget'])
 })
 
