@@ -25,6 +25,7 @@ import { keptParts } from './rules/keep.js'
 import { labGateway } from './rules/lab.js'
 import { labelsAndTaints, placeForMetallb } from './rules/labels.js'
 import { etcdNotMixed, oddMembers, oneEtcd, redundancy, rolesOnce, someControlPlane, someEtcd, stackedComplete } from './rules/members.js'
+import { metricsPossible } from './rules/metrics.js'
 import { clusterName, machineNames, uniqueNames, zoneNames } from './rules/names.js'
 import { addressPools, dnsReplicas } from './rules/pools.js'
 import type { Rule, Subject } from './rules/rule.js'
@@ -61,6 +62,7 @@ const rules: readonly Rule[] = [
   ...[etcdEndpoints, etcdPrefix, etcdFiles, backupPossible, backupCredentials, networkManifest, sshFiles, settingFiles],
   hardenedProfile,
   keptParts,
+  metricsPossible,
   ...[addonManifests, addonCharts, policiesNeedRouted],
   knownVersion,
 ]

@@ -27,6 +27,7 @@ import { hostCodes } from './codes/hosts.js'
 import { imageCodes } from './codes/image.js'
 import { labCodes } from './codes/lab.js'
 import { machineCodes } from './codes/machine.js'
+import { metricsEndpointCodes } from './codes/metrics-endpoints.js'
 import { nodeCodes } from './codes/nodes.js'
 import { observedBackupCodes } from './codes/observed-backups.js'
 import { otherSoftwareCodes } from './codes/other-software.js'
@@ -82,6 +83,7 @@ const entries: Record<ProblemName, CodeEntry> = {
   ...functionCheckCodes,
   ...evictionCodes,
   ...fenceCodes,
+  ...metricsEndpointCodes,
   ...takeBackCodes,
   ...takeoverCodes,
   ...controlPlaneSettingCodes,

@@ -1,4 +1,5 @@
 import { balancers, type Cluster, controlPlanes, entriesOf, etcdMachines, type MachineSpec, nodes, workers } from '../model/cluster.js'
+import { jobsOn, metricsPorts } from '../model/metrics.js'
 import { proxyAlivePort } from '../model/proxy.js'
 import { gossipPort, metricsPort } from '../render/addons/metallb.js'
 import { apiServerPort, nodeLocalPort, proxyPlace } from '../render/endpoint.js'
@@ -60,6 +61,9 @@ export const portsOn = (cluster: Cluster, machine: MachineSpec): NeededPort[] =>
         ]
       : []),
     ...(place === 'loopback' ? [{ port: nodeLocalPort, program: 'the load balancer', address: loopback }] : []),
+    ...jobsOn(cluster, machine)
+      .filter((job) => job !== 'apiserver')
+      .map((job) => ({ port: metricsPorts[job], program: 'spec.metrics', address: machine.address })),
   ]
 }
 

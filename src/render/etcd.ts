@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto'
 import { stringify } from 'yaml'
 import { sha256 } from '../base/sha256.js'
 import { type Cluster, etcdMachines, type MachineSpec } from '../model/cluster.js'
+import { hasMetrics } from '../model/metrics.js'
 import type { Timing } from '../model/timing.js'
 import { environmentLines, goEnvironment } from './environment.js'
 import { asEtcdField } from './etcd-flags.js'
@@ -75,6 +76,12 @@ export const etcdUserFlags = ({ etcd: { extraArgs = {} } }: Pick<Cluster, 'etcd'
   ...('feature-gates' in extraArgs ? { 'feature-gates': [featureGates, extraArgs['feature-gates']].filter(Boolean).join() } : {}),
 })
 
+const healthUrl = `http://127.0.0.1:${etcdHealthPort}`
+
+/** `listen-metrics-urls` with `spec.metrics`. Undefined without it, and if the user's flag already opens all addresses. */
+export const etcdMetricsUrls = (cluster: Cluster, { address }: MachineSpec): string | undefined =>
+  hasMetrics(cluster) && !cluster.etcd.extraArgs?.['listen-metrics-urls'] ? `${healthUrl},http://${address}:${etcdHealthPort}` : undefined
+
 /** Temporary directory for the store that a new member copies. */
 const joinDir = `${etcdDataDir}/.join`
 
@@ -92,7 +99,7 @@ export const renderEtcdConfig = (cluster: Cluster, machine: MachineSpec, timing:
     'advertise-client-urls': etcdClientUrl(machine),
     'listen-peer-urls': etcdPeerUrl(machine),
     'initial-advertise-peer-urls': etcdPeerUrl(machine),
-    ...(joining ? {} : { 'listen-metrics-urls': `http://127.0.0.1:${etcdHealthPort}` }),
+    ...(joining ? {} : { 'listen-metrics-urls': etcdMetricsUrls(cluster, machine) ?? healthUrl }),
     // Used only if there is no data directory. It contains only this member, like kubeadm's static pods: so no member restarts when another
     // one is added or removed, and a member without data finds no cluster to join and exits.
     'initial-cluster': `${machine.name}=${etcdPeerUrl(machine)}`,

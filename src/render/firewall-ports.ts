@@ -1,4 +1,5 @@
 import { balancers, type Cluster, type MachineSpec } from '../model/cluster.js'
+import { jobsOn, metricsPorts } from '../model/metrics.js'
 import { guestFile } from '../package.js'
 import { udpPortsOf } from '../virtual-ip/connections.js'
 import { managerOf } from '../virtual-ip/managers.js'
@@ -8,11 +9,12 @@ type Ports = NonNullable<Cluster['firewall']>['ports']
 export const firewallPortsOn = ({ firewall }: Cluster, machine: MachineSpec): Ports =>
   (firewall?.ports ?? []).filter(({ roles }) => roles?.some((role) => machine.roles.includes(role)) ?? true)
 
-/** The user's ports, and those that balancers use among themselves. Like all machines, a new balancer is a permitted source before it starts. */
+/** The user's ports, those of metrics, and those among balancers. Like all machines, a new balancer is a permitted source before it starts. */
 const furtherPortsOn = (cluster: Cluster, machine: MachineSpec): Ports => {
   const ports = balancers(cluster).some(({ name }) => name === machine.name) ? udpPortsOf(managerOf(cluster)?.traffic) : []
   const from = cluster.machines.map(({ address }) => address).join(',')
-  return [...firewallPortsOn(cluster, machine), ...ports.map((port) => ({ port, protocol: 'udp' as const, from: [from] }))]
+  const metrics = jobsOn(cluster, machine).flatMap((job) => (job === 'apiserver' ? [] : [{ port: metricsPorts[job] }]))
+  return [...firewallPortsOn(cluster, machine), ...metrics, ...ports.map((port) => ({ port, protocol: 'udp' as const, from: [from] }))]
 }
 
 /** MORE_PORTS of guest/services/firewall.sh, quoted for systemd and the shell. */

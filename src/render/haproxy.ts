@@ -1,5 +1,6 @@
 import { duration } from '../base/duration.js'
 import { type ApiEntry, type Cluster, entriesOf, type MachineSpec } from '../model/cluster.js'
+import { hasMetrics } from '../model/metrics.js'
 import { proxyAlivePath, proxyAlivePort } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { apiSocketVariable } from './api-socket.js'
@@ -8,6 +9,7 @@ import { apiEndpoints, isColocated, nodeLocalEntry } from './endpoint.js'
 export const haproxyConfigPath = '/etc/haproxy/haproxy.cfg'
 export const haproxySessionsPath = '/etc/haproxy/shutdown-sessions.lua'
 export const haproxyAdminSocket = '/run/haproxy/admin.sock'
+export const haproxyMetricsSocket = '/run/haproxy/metrics.sock'
 export const haproxyBackend = 'apiservers'
 /** The backend that checks each API server and carries no traffic. The servers of `haproxyBackend` use its results. */
 export const haproxyChecks = 'readyz'
@@ -60,6 +62,18 @@ const aliveSection = (): string[] => [
   '  # Independent of the backends: if all API servers are down, no machine should give up the virtual IP.',
   `  monitor-uri ${proxyAlivePath}`,
   '  http-request return status 404',
+]
+
+/** guest/services/metrics-serve.pl has the port and the password. */
+const metricsSection = ({ metrics }: Cluster): string[] => [
+  'frontend metrics',
+  '  mode http',
+  '  # quorate-metrics.service passes requests on, and checks the password of the statistics page.',
+  `  bind ${haproxyMetricsSocket} mode 660 group haproxy`,
+  '  maxconn 32',
+  '  timeout client 15s',
+  '  http-request use-service prometheus-exporter if { path /metrics }',
+  ...(metrics?.statsPage ? ['  stats enable', '  stats uri /stats', '  stats refresh 5s'] : []),
 ]
 
 /**
@@ -123,6 +137,7 @@ export const haproxyConfig = (cluster: Cluster, timing: Timing, first: ApiEntry,
     ],
     ...backends,
     aliveSection(),
+    ...(hasMetrics(cluster) ? [metricsSection(cluster)] : []),
   ]
   return `${sections.map((lines) => lines.join('\n')).join('\n\n')}\n`
 }

@@ -29,6 +29,7 @@ import {
 } from './kubeadm.js'
 import { labResolvPath, renderLabResolv } from './kubelet.js'
 import { kubeletPatchFiles } from './kubelet-patch.js'
+import { metricsFiles } from './metrics.js'
 import { nginxConfigPath, renderNginx } from './nginx.js'
 import { renderNodeLocal } from './node-local.js'
 import type { RenderOptions } from './options.js'
@@ -139,6 +140,7 @@ export const machineFiles = (cluster: Cluster, machine: MachineSpec, timing: Tim
     ...balancerFiles(cluster, machine, timing, options),
     ...(isNode ? nodeFiles(cluster, machine, timing, options) : []),
     ...healthGateFiles(cluster, machine, timing),
+    ...metricsFiles(cluster, machine),
     ...(defragments(cluster, machine) ? defragmentFiles(machine, etcdMachines(cluster)) : []),
     ...(machine.roles.includes('etcd') && !hasEtcdPod(machine)
       ? [

@@ -3,7 +3,7 @@ import { stringify } from 'yaml'
 import { parsePatchName } from '../config/patch-name.js'
 import { type Cluster, fileText, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
-import { etcdDiskMarker } from './etcd.js'
+import { etcdDiskMarker, etcdMetricsUrls } from './etcd.js'
 import { kubeadmPatchesDir } from './kubeadm.js'
 import { optionalPatchMark } from './part-files.js'
 
@@ -35,8 +35,17 @@ const etcdDiskFiles = (): ManagedFile[] => {
   ]
 }
 
+/** The last flag counts. It is not in the ClusterConfiguration, because kubeadm stores that once for all machines. */
+const etcdMetricsPatches = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => {
+  const urls = hasEtcdPod(machine) && etcdMetricsUrls(cluster, machine)
+  if (!urls) return []
+  const content = stringify([{ op: 'add', path: '/spec/containers/0/command/-', value: `--listen-metrics-urls=${urls}` }])
+  return [{ path: `${kubeadmPatchesDir}/etcd${optionalPatchMark}metrics+json.yaml`, content, mode: 0o600 }]
+}
+
 /** The patches of a control plane that only some cluster files have, with the files that they need. */
 export const optionalPatches = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => [
   ...(cluster.etcd.ownDisk && hasEtcdPod(machine) ? etcdDiskFiles() : []),
+  ...etcdMetricsPatches(cluster, machine),
   ...userPatches(cluster, machine),
 ]

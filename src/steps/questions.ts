@@ -1,6 +1,7 @@
 import { installedPrograms } from '../bundle/pins.js'
 import type { MachineQuestions } from '../observe/machine-script.js'
 import { registriesScriptPath } from '../render/containerd.js'
+import { metricsPaths } from '../render/metrics.js'
 import { controlPlaneFiles } from './control-plane.js'
 import { drainedStamp } from './drain.js'
 import { recordPath } from './edits/last-written.js'
@@ -28,6 +29,7 @@ export const questionsAbout = (files: readonly string[]): MachineQuestions => ({
     drainedStamp,
     adoptedStamp,
     pendingPath,
+    ...metricsPaths.filter((path) => !files.includes(path)),
   ],
   folders: pullFolders,
   exists: [registriesScriptPath, etcdLog, ...entryPrograms, agePath, installingMark, ...formerFiles, ...installedPrograms()],

@@ -7,6 +7,7 @@ import { apiGateUnit } from '../render/api-health-gate.js'
 import { apiSocket } from '../render/api-socket.js'
 import { proxyPlace } from '../render/endpoint.js'
 import { haproxyConfigPath } from '../render/haproxy.js'
+import { metricsUnits } from '../render/metrics.js'
 import { nginxConfigPath } from '../render/nginx.js'
 import { networkUnit, watchUnit } from '../render/routes.js'
 import { managerOf, managers } from '../virtual-ip/managers.js'
@@ -35,6 +36,7 @@ export const managedUnits = [
   watchUnit,
   apiSocket,
   apiGateUnit,
+  ...metricsUnits,
 ]
 
 /** Load balancer units of one machine, in the order of their start: the proxy must listen before its first check. */

@@ -15,6 +15,7 @@ import { changeHostedVersion } from './hosted-version.js'
 import { recordKubeadm } from './kubeadm-records.js'
 import { withKubeletFlags } from './kubelet-flags.js'
 import { configureMachine, reachMachine } from './machines.js'
+import { withMetrics } from './metrics.js'
 import { declareNodes, withDeclaredNode } from './nodes.js'
 import { installBundle, uploadBundle } from './removed-parts.js'
 import { renewExpired } from './renew-expired.js'
@@ -31,7 +32,7 @@ export const stepWork: Readonly<Record<string, StepWork>> = {
   'machines/renew': renewExpired,
   'machines/upload': withKeptKubelet(withEtcdDisk(withKubeletFlags(uploadBundle))),
   'machines/install': withOtherCgroupDriver(installBundle),
-  'machines/configure': configureMachine,
+  'machines/configure': withMetrics(configureMachine),
   'balancer/peers': introduceBalancers,
   'balancer/release': releaseVirtualIp,
   'balancer/start': startBalancer,

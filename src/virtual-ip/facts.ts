@@ -18,6 +18,8 @@ export interface Facts {
   waitsMs: number
   /** `holds`: whether the machine has a virtual IP. */
   parse: (lines: Lines, about: { cluster: Cluster; machine: string; holds: boolean }) => ManagerFacts
+  /** A script of guest/ for the metrics of a balancer. It succeeds if the manager has the address there or can take it. */
+  ready: string
   /** What the next boot needs: files, and a command that tests the configuration. */
   startup: { files: readonly string[]; validator: string }
 }

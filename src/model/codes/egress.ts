@@ -29,7 +29,7 @@ and if the proxy needs no password.`,
     title: 'Password not compared',
     message: 'cannot read {field} from {source}: {reason}. Machines keep the password that they have',
     remedy: 'to change the password, provide it and run {apply}. sudo passes a variable on with --preserve-env=NAME',
-    explain: `The password of a registry or proxy is needed only for a new machine, and when the settings of that registry or proxy
+    explain: `The password of a registry, a proxy or the statistics page is needed only for a new machine, and when their settings
 change. So operators who do not have it can make all other changes.`,
     exit: 1,
   },

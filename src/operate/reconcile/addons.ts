@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { replaceFile } from '../../base/atomic-file.js'
+import { hasMetrics } from '../../model/metrics.js'
 import { ProblemError } from '../../model/problem.js'
 import { addonStage } from '../../plan/addon-phases.js'
 import type { RunOutcome } from '../../run/runner.js'
@@ -13,7 +14,8 @@ import { possibleFiles } from '../state/applied.js'
 const unfinishedPath = ({ state }: Session): string => join(state.dir, 'addons-unfinished')
 
 const hasAddons = async (session: Session): Promise<boolean> =>
-  [session.cluster, ...(await possibleFiles(session.state))].some(({ addons }) => addons) || existsSync(unfinishedPath(session))
+  [session.cluster, ...(await possibleFiles(session.state))].some((one) => one.addons || hasMetrics(one)) ||
+  existsSync(unfinishedPath(session))
 
 /** Adds the phases of add-ons if there can be something to install or to remove. */
 export const withAddons = async (session: Session, tree: Tree): Promise<Tree> => {

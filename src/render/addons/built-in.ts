@@ -4,6 +4,7 @@ import type { Addon } from './addon.js'
 import { localStorage } from './local-storage.js'
 import { metricsServer } from './metrics-server.js'
 import { networkPolicies } from './network-policies.js'
+import { scrapeAccess } from './scrape-access.js'
 
 /** By their value of `only` in bundle/bundle.yaml. */
 export const builtInAddons: Readonly<Record<string, Addon>> = {
@@ -16,4 +17,4 @@ export const builtInAddons: Readonly<Record<string, Addon>> = {
 export const addonLabel = 'quorate.dev/addon'
 
 export const builtInObjects = (cluster: Cluster): KubernetesObject[] =>
-  Object.values(builtInAddons).flatMap((addon) => (addon.isOn(cluster) ? addon.objects(cluster) : []))
+  [...Object.values(builtInAddons), scrapeAccess].flatMap((addon) => (addon.isOn(cluster) ? addon.objects(cluster) : []))

@@ -18,5 +18,6 @@ export const facts: Facts = {
     if (lines('fault').length > 0) return { standby: 'keepalived is in the state FAULT', vrrpState: 'FAULT' }
     return { standby: checkedS > silentS ? `keepalived hangs since ${checkedS} s` : 'ready', vrrpState: holds ? 'MASTER' : 'BACKUP' }
   },
+  ready: 'virtual-ip/keepalived/ready.sh',
   startup: { files: [], validator: 'keepalived --config-test' },
 }

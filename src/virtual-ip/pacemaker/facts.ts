@@ -75,6 +75,7 @@ export const facts: Facts = {
       ...(statusOf(lines, 'cmap') === '0' ? { encrypted: isEncrypted(lines) } : {}),
     }
   },
+  ready: 'virtual-ip/pacemaker/ready.sh',
   startup: {
     files: [
       names.corosyncConfigPath,
