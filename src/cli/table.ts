@@ -21,6 +21,7 @@ import { configDefaults } from './commands/config-defaults.js'
 import { configExplain } from './commands/config-explain.js'
 import { configSchema } from './commands/config-schema.js'
 import { configValidate } from './commands/config-validate.js'
+import { dashboard } from './commands/dashboard.js'
 import { doctor } from './commands/doctor.js'
 import { down } from './commands/down.js'
 import { drill } from './commands/drill.js'
@@ -33,6 +34,7 @@ import { etcdMoveLeader } from './commands/etcd-move-leader.js'
 import { etcdSnapshot } from './commands/etcd-snapshot.js'
 import { etcdStatus } from './commands/etcd-status.js'
 import { explain } from './commands/explain.js'
+import { exporter } from './commands/exporter.js'
 import { heal } from './commands/heal.js'
 import { imageList } from './commands/image-list.js'
 import { imageLoad } from './commands/image-load.js'
@@ -90,6 +92,8 @@ export const commands: readonly CommandSpec[] = [
   status,
   check,
   doctor,
+  dashboard,
+  exporter,
   machines,
   machineList,
   machineAdd,
@@ -152,7 +156,7 @@ export const sections: readonly HelpSection[] = [
     title: 'Create and change a cluster',
     words: ['up', 'preflight', 'plan', 'apply', 'upgrade', 'machine', 'etcd', 'certs', 'secrets', 'adopt', 'leave', 'down'],
   },
-  { title: 'Inspect a cluster', words: ['status', 'check', 'doctor', 'machines'] },
+  { title: 'Inspect a cluster', words: ['status', 'check', 'doctor', 'dashboard', 'exporter', 'machines'] },
   { title: 'Protect a cluster against loss', words: ['backup', 'restore', 'recover', 'set-aside'] },
   { title: 'Test failover', words: ['drill', 'heal', 'judge'] },
   { title: 'Access a cluster', words: ['kubectl', 'kubeconfig', 'image', 'ssh'] },

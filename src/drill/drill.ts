@@ -9,6 +9,7 @@ import { describe } from '../model/codes.js'
 import type { Emit } from '../model/event.js'
 import type { Problem } from '../model/problem.js'
 import { answerWithinMs } from '../probes/application/applications.js'
+import { reportSamples } from '../probes/report-samples.js'
 import type { DrillReport } from '../report/drill-report.js'
 import { leftOutLines } from '../report/left-out.js'
 import { drillFaults, repairedWithinMs } from './drill-faults.js'
@@ -94,6 +95,7 @@ export const runDrill = async (environment: DrillEnvironment, options: DrillOpti
   const recording = await startRecording(environment, emit, signal)
   let head: DrillHead
   let problem: Problem | undefined
+  const stopReports = reportSamples(recording.measurement, emit)
   try {
     const { load, applications } = recording.measurement
     const probed = await applications?.requireReady('before the first fault', answerWithinMs, signal)
@@ -101,6 +103,7 @@ export const runDrill = async (environment: DrillEnvironment, options: DrillOpti
     await createRun(directory, head)
     problem = await drillFaults(environment, recording, plan, { ...options, accepted })
   } finally {
+    stopReports()
     await recording.measurement.stop()
   }
   const claims = signal.aborted ? undefined : await environment.check().catch(() => undefined)

@@ -36,6 +36,7 @@ import { recoveryCodes } from './codes/recovery.js'
 import { releaseCodes } from './codes/releases.js'
 import { rotationCodes } from './codes/rotation.js'
 import { runCodes } from './codes/run.js'
+import { serverCodes } from './codes/server.js'
 import { snapshotCodes } from './codes/snapshot.js'
 import { stepCodes } from './codes/steps.js'
 import { takeBackCodes } from './codes/take-back.js'
@@ -76,6 +77,7 @@ const entries: Record<ProblemName, CodeEntry> = {
   ...historyCodes,
   ...clientCodes,
   ...electCodes,
+  ...serverCodes,
   ...egressCodes,
   ...otherSoftwareCodes,
   ...releaseCodes,

@@ -70,6 +70,8 @@ export type EventBody =
       applications?: { url: string; verdict: 'pass' | 'fail' | 'not-evaluated'; says: string }[]
       ms: number
     }
+  /** Every few seconds while clients measure. `clients`: preliminary totals. `recent`: new connections since the last such event. */
+  | { type: 'clients.sampled'; clients: ClientFigures[]; recent: { requests: number; failed: number; slowMs: number | null } }
   /** `incomplete`: the reason if the measurement ended before the change. */
   | { type: 'clients.measured'; clients: ClientFigures[]; load?: Load; incomplete?: string }
   | { type: 'run.finished'; verb: string; ok: boolean; ms: number; changed: number }

@@ -515,6 +515,8 @@ export const problemCodes = {
   'etcd-request-refused': 'Q7520',
   'etcd-outcome-unknown': 'Q7521',
   'snapshot-damaged': 'Q7522',
+  'port-in-use-here': 'Q7640',
+  'cannot-listen': 'Q7641',
   'lock-options-invalid': 'Q7901',
   'duration-invalid': 'Q7902',
   'lock-credentials-invalid': 'Q7903',

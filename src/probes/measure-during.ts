@@ -1,5 +1,5 @@
 import { monotonicMs, pause } from '../base/clock.js'
-import type { Load } from '../model/event.js'
+import type { Emit, Load } from '../model/event.js'
 import type { ApplicationFacts } from '../report/application-report.js'
 import type { ProbeResult } from '../report/drill-report.js'
 import { answerWithinMs } from './application/applications.js'
@@ -7,6 +7,7 @@ import { defaultDeadlines, defaultRates, type Rates } from './clients/protocol.j
 import { measureClasses } from './measure.js'
 import type { MeasuredCluster } from './measured-cluster.js'
 import { startPacedClients } from './paced-clients.js'
+import { reportSamples } from './report-samples.js'
 import type { Interval, Sample } from './samples.js'
 
 /**
@@ -37,6 +38,8 @@ export interface MeasureDuringOptions {
   away?: readonly Interval[]
   /** Ends the baseline early. The work needs its own signal. */
   signal?: AbortSignal
+  /** Gets `clients.sampled` while the work runs. */
+  emit?: Emit
 }
 
 export interface MeasuredWork<T> {
@@ -58,10 +61,11 @@ export interface MeasuredWork<T> {
 export const measureDuring = async <T>(
   access: MeasuredCluster,
   work: () => Promise<T>,
-  { baselineMs = 1000, afterMs = 1000, away = [], signal }: MeasureDuringOptions = {},
+  { baselineMs = 1000, afterMs = 1000, away = [], signal, emit }: MeasureDuringOptions = {},
 ): Promise<MeasuredWork<T>> => {
   const clients = await startPacedClients(access, { rates, signal })
   let incomplete: string | undefined
+  let stopReports: (() => void) | undefined
   void clients.ended.then((why) => {
     incomplete = why
   })
@@ -69,6 +73,7 @@ export const measureDuring = async <T>(
     const applications = (await clients.applications?.requireReady('before the change', answerWithinMs, signal)) ?? []
     await clients.beginSet('users')
     const fromMs = monotonicMs()
+    if (emit) stopReports = reportSamples(clients, emit)
     await pause(baselineMs, signal)
     signal?.throwIfAborted()
     const startMs = monotonicMs()
@@ -86,6 +91,7 @@ export const measureDuring = async <T>(
     )
     return { result, felt, load: clients.load, applications, ...(incomplete === undefined ? {} : { incomplete }) }
   } finally {
+    stopReports?.()
     await clients.stop()
   }
 }

@@ -121,7 +121,9 @@ const needed: Record<string, readonly string[]> = {
 
 /** These connect to a lock store. test/elect/ runs them as processes. */
 const elections = ['elect', 'elect-status']
-const specs = commands.filter((one) => one.flags?.length && !elections.includes(one.path))
+/** These run until they are stopped. test/server/commands.test.ts tests their flags. */
+const servers = ['exporter', 'dashboard']
+const specs = commands.filter((one) => one.flags?.length && ![...elections, ...servers].includes(one.path))
 
 describe.each(specs.map((spec) => ({ name: spec.path, spec })))('quorate $name', ({ name: path, spec }) => {
   it.each((spec.flags ?? []).map((flag) => ({ name: longFlag(flag), flag })))('$name has an effect', async ({ name, flag }) => {

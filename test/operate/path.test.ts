@@ -95,7 +95,7 @@ const changeNoCluster = [
   ...['preflight', 'plan', 'status', 'check', 'machines', 'machine list', 'certs list', 'set-aside list', 'judge', 'kubeconfig'],
   ...['etcd status', 'etcd members', 'etcd snapshot', 'backup create', 'backup list', 'backup verify', 'image list', 'image prune'],
   // These run the user's own programs.
-  ...['ssh', 'kubectl', 'elect', 'elect-status'],
+  ...['ssh', 'kubectl', 'elect', 'elect-status', 'exporter', 'dashboard'],
 ]
 
 it('every command is on the path, changes no cluster, or is an exception with a reason', () => {

@@ -107,6 +107,13 @@ export const eventTable: EventTable = {
       ms: 'total duration in milliseconds',
     },
   },
+  'clients.sampled': {
+    when: 'Every two seconds while clients measure a change or a drill. `quorate dashboard` shows it.',
+    fields: {
+      clients: 'preliminary totals of the clients outside the cluster and of each `--probe`, as in `clients.measured`',
+      recent: 'new connections since the last such event: `requests`, `failed`, and `slowMs`, the 95th percentile or null',
+    },
+  },
   'clients.measured': {
     when: 'A change of a cluster that serves users has ended; clients measured it.',
     fields: {

@@ -6,19 +6,6 @@ import type { Palette } from '../style.js'
 type Started = Extract<Event, { type: 'drill.fault.started' }>
 type Done = Extract<Event, { type: 'drill.fault.done' }>
 
-const phases: Readonly<Record<string, string>> = {
-  prepare: 'preparing the revert timer',
-  baseline: 'measuring before',
-  break: 'injecting the fault',
-  hold: 'fault active',
-  undo: 'reverting the fault',
-  settle: 'measuring after',
-  redundancy: 'waiting for recovery',
-}
-
-/** Short name of a phase of a fault. */
-export const phaseWords = (phase: string): string => phases[phase] ?? phase
-
 const many = (victims: readonly string[]): string => (victims.length > 4 ? `${victims.length} machines` : victims.join(', '))
 
 const limit = (ms: number | null): string => (ms === null ? '' : ms === 0 ? ', predicted none' : `, predicted ${duration(ms)}`)

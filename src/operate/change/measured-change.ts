@@ -32,7 +32,11 @@ export const whileMeasuring = async <T>(
   if (lab) raisePriority()
   const { emit, signal } = session.ctx
   const settled = (): Promise<PromiseSettledResult<T>[]> => Promise.allSettled([work()])
-  const measured = await measureDuring(await measuredCluster(session, lab, probes), settled, { ...options, ...(signal ? { signal } : {}) })
+  const measured = await measureDuring(await measuredCluster(session, lab, probes), settled, {
+    ...options,
+    emit,
+    ...(signal ? { signal } : {}),
+  })
   const clients = measured.felt.map((result) => figuresOf(result, measured.applications))
   emit({ type: 'note', level: 'info', text: `measured with ${loadInWords(measured.load)}` })
   emit({

@@ -1,0 +1,47 @@
+import { problemError } from '../../model/problem.js'
+import { clusterFile, fileArgument } from '../cluster-file.js'
+import { defineCommand } from '../command.js'
+
+export const dashboard = defineCommand({
+  path: 'dashboard',
+  summary: 'Open a live page of a cluster in the browser',
+  about:
+    'Shows the topology with the virtual IP and the leaders, the checks, a running change or drill, earlier drill reports, and what is due soon. The page only reads. It listens on 127.0.0.1, and its address contains a secret that changes with every start.',
+  arguments: [fileArgument],
+  flags: [
+    { flags: '--no-open', about: 'Only print the address' },
+    { flags: '--port <port>', about: 'Port on 127.0.0.1; default: any free port', kind: 'count' },
+  ],
+  examples: [
+    { run: 'quorate dashboard', why: 'watch a change or a drill that runs in another terminal' },
+    { run: 'quorate dashboard --no-open --port 8400', why: 'on a server, for an SSH tunnel' },
+  ],
+  changes: 'Nothing.',
+  exits: [1, 130],
+  run: async (given, context) => {
+    const port = Number(given.flags.port ?? 0)
+    if (port > 65535)
+      throw problemError('invalid-usage', { command: 'dashboard', what: `--port cannot be ${port}`, remedy: 'use a port up to 65535' })
+    const [{ serveWatched }, { openBrowser }, { serveDashboard }, { followViews }, { drillsOf, journalOf, lockOf }] = await Promise.all([
+      import('../serving.js'),
+      import('../open-browser.js'),
+      import('../../server/dashboard/serve.js'),
+      import('../../server/dashboard/views.js'),
+      import('../../operate/state/state.js'),
+    ])
+    const say = (text: string): unknown => context.quiet || context.err.write(`${text}\n`)
+    return serveWatched(clusterFile(given.args[0], context), context, { drift: true }, async (watcher, ended) => {
+      const { name } = watcher.current().cluster
+      const { place } = watcher.state
+      const files = { journal: journalOf(name, place), lock: lockOf(name, place), drills: drillsOf(name, place) }
+      const server = await serveDashboard({ source: await followViews(watcher, files, ended), port, reportsDir: files.drills })
+      context.out.write(`${server.url}\n`)
+      say(`Serving the dashboard of ${name} until Ctrl-C.`)
+      const own = new URL(server.url).port
+      const byHand = `Open the address yourself. From another computer, first run: ssh -N -L ${own}:127.0.0.1:${own} USER@THIS-COMPUTER`
+      if (given.flags.open !== false)
+        openBrowser(server.oneTimeUrl, context.env, (reason) => say(`No browser was opened: ${reason}.\n${byHand}`))
+      return server
+    })
+  },
+})
