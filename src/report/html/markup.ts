@@ -10,17 +10,16 @@ export type Content = Markup | string | number | undefined | null | false | read
 
 const escaped: Record<string, string> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;', "'": '&#39;' }
 
+/** Control characters are invalid in HTML, and bidirectional overrides could make a name look like another one. */
+export const printable = (text: string): string =>
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what is removed
+  text.replace(/[\u0000-\u0008\u000B\u000C\u000E-\u001F\u007F\u202A-\u202E\u2066-\u2069]/g, '\uFFFD')
+
 const textOf = (content: Content): string => {
   if (content === undefined || content === null || content === false) return ''
   if (content instanceof Markup) return content.text
   if (typeof content === 'object') return content.map(textOf).join('')
-  return (
-    String(content)
-      .replace(/[&<>"']/g, (character) => escaped[character] ?? '')
-      // Control characters are invalid in HTML, and bidirectional overrides could make a name look like another one.
-      // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what is removed
-      .replace(/[\u0000-\u0008\u000B\u000C\u000E-\u001F\u007F\u202A-\u202E\u2066-\u2069]/g, '\uFFFD')
-  )
+  return printable(String(content).replace(/[&<>"']/g, (character) => escaped[character] ?? ''))
 }
 
 /** Template tag for HTML and SVG. Inserted strings are escaped, markup and lists of markup are not. */

@@ -94,7 +94,7 @@ svg .soft{fill:var(--soft)}
 .two{display:grid;grid-template-columns:1fr 1fr;gap:4px 32px}
 .two>*{min-width:0}
 .witness{border-left:3px solid var(--bad-fill);padding:6px 14px;margin:8px 0;background:var(--bad-wash);border-radius:0 8px 8px 0;overflow-wrap:anywhere}
-.map{display:block;width:100%;height:auto}
+.map{display:block;max-width:100%;height:auto;margin:0 auto}
 .pad{padding:18px 20px}
 .matrix td,.matrix th{text-align:center;padding:7px 4px}
 .matrix th:first-child{text-align:left;padding-left:10px}

@@ -1,0 +1,73 @@
+import type { VNode } from 'preact'
+import { useEffect, useRef } from 'preact/hooks'
+import uPlot from 'uplot'
+import type { Sample } from './connection.js'
+import { useWidth } from './parts.js'
+import { timeOfDay } from './time.js'
+
+const height = 116
+const colour = (name: string) => (): string => getComputedStyle(document.body).getPropertyValue(`--${name}`)
+const axis = { stroke: colour('soft'), font: '11px system-ui, sans-serif', ticks: { show: false } }
+
+const options = (width: number): uPlot.Options => ({
+  width,
+  height,
+  ms: 1,
+  padding: [8, 4, 0, 0],
+  legend: { show: false },
+  cursor: { show: false },
+  scales: {
+    x: { range: (_, first, last) => [Math.min(first, last - 30_000), last] },
+    y: { range: (_, __, most) => [0, Math.max(4, (most ?? 0) * 1.2)] },
+    failed: { range: [0, 1] },
+  },
+  axes: [
+    {
+      ...axis,
+      size: 22,
+      space: 90,
+      grid: { show: false },
+      values: (plot, times) => times.map((ms) => (plot.valToPos(ms, 'x') > plot.width - 86 ? '' : timeOfDay(ms))),
+    },
+    {
+      ...axis,
+      size: 56,
+      space: 26,
+      grid: { stroke: colour('rule'), width: 1 },
+      values: (_, all) => all.map((ms) => (ms < 1000 ? `${ms} ms` : `${ms / 1000} s`)),
+    },
+  ],
+  series: [
+    {},
+    { stroke: colour('accent-fill'), fill: colour('accent-wash'), width: 2, points: { show: false } },
+    {
+      scale: 'failed',
+      fill: colour('bad-fill'),
+      width: 0,
+      points: { show: false },
+      paths: uPlot.paths.bars?.({ size: [0.6, 4] }) ?? (() => null),
+    },
+  ],
+})
+
+/** A line for the latency, and a bar wherever a request failed. */
+export const Chart = ({ samples, label }: { samples: readonly Sample[]; label: string }): VNode => {
+  const [element, width] = useWidth()
+  const plot = useRef<uPlot | undefined>(undefined)
+  useEffect(() => {
+    if (!element.current || width === 0) return
+    const made = new uPlot(options(width), [[], [], []], element.current)
+    plot.current = made
+    const scheme = matchMedia('(prefers-color-scheme: dark)')
+    const redraw = (): void => made.redraw()
+    scheme.addEventListener('change', redraw)
+    return () => {
+      scheme.removeEventListener('change', redraw)
+      made.destroy()
+    }
+  }, [width])
+  useEffect(() => {
+    plot.current?.setData([samples.map((one) => one.atMs), samples.map((one) => one.ms), samples.map((one) => (one.failed ? 1 : null))])
+  }, [width, samples.at(-1)?.atMs])
+  return <div class="chart" ref={element} role="img" aria-label={label} />
+}

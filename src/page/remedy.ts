@@ -1,0 +1,9 @@
+/** A command starts a remedy or follows a colon. It ends with the sentence, but not within quotes. */
+const command = /(?:^|(?<=:) )(quorate (?:"[^"\n]*"|'[^'\n]*'|(?![.,;](?:\s|$)| \()[^\n])+)(?:[.,;](?:\s|$))?/
+
+/** Divides a remedy into sentences and commands, so that a command can be copied alone. */
+export const partsOf = (remedy: string): { text: string; isCommand: boolean }[] =>
+  remedy
+    .split(command)
+    .map((text, i) => ({ text: text.trim(), isCommand: i % 2 === 1 }))
+    .filter(({ text }) => text !== '')
