@@ -1,8 +1,9 @@
 # Reports when an IPv4 address is added to this machine and removed from it. Arguments: the address, and the milliseconds between two
-# reports of a machine without it.
+# reports of a machine without it, and with it.
 use strict; use warnings; use Socket;
 my $want = inet_aton($ARGV[0]) or die "no address\n";
 my $idle = $ARGV[1] // 500;
+my $holding = $ARGV[2] // 50;
 my $have = 0; my $known = 0; my $dumped = 0; my $found; my $since; my $seq = 0;
 socket(my $s, 16, SOCK_RAW, 0) or die "netlink: $!\n";
 bind($s, pack 'S S L L', 16, 0, 0, 0x10) or die "netlink: $!\n";
@@ -53,7 +54,7 @@ sub has_event { # within how many milliseconds
 dump_addresses();
 my $beat = now();
 while (1) {
-  my $wait = ($have ? 50 : $idle) - (now() - $beat);
+  my $wait = ($have ? $holding : $idle) - (now() - $beat);
   if (has_event($wait > 0 ? $wait : 0)) {
     my $at = now();
     my $from = recv $s, my $bytes, 65536, 0;
@@ -62,6 +63,6 @@ while (1) {
   }
   my $at = now();
   # A report is true at its time only if no earlier event is unread.
-  if ($at - $beat >= ($have ? 50 : $idle) && !has_event(0)) { $beat = $at; say_line(sprintf q(. %.3f %d), $at, $have) if $known }
+  if ($at - $beat >= ($have ? $holding : $idle) && !has_event(0)) { $beat = $at; say_line(sprintf q(. %.3f %d), $at, $have) if $known }
   dump_addresses() if $at - $dumped >= 1000;
 }

@@ -84,7 +84,7 @@ export interface WatchedLayer extends Seen {
   /** Those that were seen to serve. */
   serving: number
   needed: number
-  /** `serving` minus `needed`: how many more may fail. Negative = the layer is lost, or cannot be reached from this computer. */
+  /** How many more may fail, in the worst order. Negative = the layer is lost, or cannot be reached from this computer. */
   survives: number
 }
 
@@ -94,6 +94,8 @@ export interface WatchedCheck {
   verdict: Verdict | 'NotApplicable'
   evidence: string
   notes?: string[]
+  /** When the oldest of its facts were seen. A check whose facts are stale is Unknown. */
+  atMs?: number
   /** These four are present if the verdict is False or Unknown. `remedy` is text, with the commands to type. */
   code?: string
   severity?: 'error' | 'warning'

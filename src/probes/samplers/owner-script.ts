@@ -6,12 +6,12 @@ import { runPerl } from './perl-prelude.js'
  * A dump every second finds missed events. Output lines:
  *   + MS [SINCE]   the machine has the address; SINCE = its creation time, if it had the address before
  *   - MS           the address is gone
- *   . MS 0|1       still running, with or without the address: 20 times a second with it, every `idleMs` without
+ *   . MS 0|1       still running, with or without the address: every `holdingMs` with it, every `idleMs` without
  */
 const perl = guestFile('probes/address-owner.pl')
 
 /** Shell text for one machine. `address` is an IPv4 address. */
-export const ownerScript = (address: string, idleMs = 500): string => {
+export const ownerScript = (address: string, idleMs = 500, holdingMs = 50): string => {
   if (!/^[0-9.]+$/.test(address)) throw new Error(`not an IPv4 address: ${address}`)
-  return runPerl(perl, [address, String(idleMs)])
+  return runPerl(perl, [address, String(idleMs), String(holdingMs)])
 }

@@ -1,0 +1,34 @@
+import { statSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Cluster } from '../../model/cluster.js'
+import { problemError } from '../../model/problem.js'
+import { reachedAs, type Target, targetOf } from '../access/place.js'
+import { readApplied, readIntended } from '../state/applied.js'
+import { readObserved } from '../state/observed.js'
+import type { StateDir } from '../state/state.js'
+
+/**
+ * The cluster as it was last applied, so that a machine which is only in the file does not count as lost. `wanted` says how its machines are
+ * reached. Throws cluster-not-built if this computer has no record of it.
+ */
+export const runningTarget = async (wanted: Cluster, state: StateDir): Promise<Target> => {
+  const applied = (await readApplied(state)) ?? (await readIntended(state))
+  const cluster = applied ? reachedAs(wanted, applied.cluster) : (await readObserved(state))?.cluster
+  if (!cluster) throw problemError('cluster-not-built', { cluster: wanted.name })
+  return targetOf(cluster, state.place)
+}
+
+const writtenMs = (path: string): number | undefined => {
+  try {
+    return statSync(path).mtimeMs
+  } catch {
+    // Whoever reads the file reports why it cannot.
+    return undefined
+  }
+}
+
+/** Changes when the file, the records or the authorities of a cluster are written. */
+export const stampOf = (file: string | undefined, { cluster, intended, observed, pki }: StateDir): string =>
+  [...(file === undefined ? [] : [file]), cluster, intended, observed, join(pki, 'ca.crt'), join(pki, 'etcd', 'ca.crt')]
+    .map(writtenMs)
+    .join()
