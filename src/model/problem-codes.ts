@@ -82,7 +82,7 @@ export const problemCodes = {
   'even-balancers': 'Q1672',
   'balancer-majority-in-one-zone': 'Q1673',
   'balancer-node-id-unusable': 'Q1674',
-  'metrics-not-possible': 'Q1691',
+  'metrics-not-possible': 'Q1790',
   'invalid-address-range': 'Q1701',
   'pool-holds-used-addresses': 'Q1702',
   'pool-outside-subnet': 'Q1703',

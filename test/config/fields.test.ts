@@ -19,6 +19,7 @@ const full = initText({ name: 'demo', controlPlanes: 3, workers: 2, balancers: 2
     '  machines:\n',
     `  registries: {}
   proxy: { url: 'http://proxy.corp.example', noProxy: [.corp.example], apiServer: true }
+  metrics: { enabled: true }
   firewall: { ports: [{ port: 443, protocol: tcp, from: [10.0.0.0/8], roles: [worker] }] }
   machines:\n`,
   )
@@ -89,7 +90,7 @@ group('every field of the file', () => {
     const left = rows.filter(
       (path) =>
         !here.has(path) &&
-        !/external|etcd$|controlPlane|zoneSubnets|machines\[\]\.keep|proxy\.(username|password)|identityFile|knownHostsFile|manifest|charts|credentialsFile/.test(
+        !/external|etcd$|controlPlane|zoneSubnets|machines\[\]\.keep|proxy\.(username|password)|statsPage|identityFile|knownHostsFile|manifest|charts|credentialsFile/.test(
           path,
         ),
     )

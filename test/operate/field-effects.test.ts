@@ -139,6 +139,7 @@ const ssh = (path: string): Record<string, Effect> => ({
 })
 
 const withProxy = (more: Fields): Fields => ({ 'spec.proxy': { url: 'http://wall.example', ...more } })
+const withStatsPage = (): Fields => ({ 'spec.metrics': { enabled: true, statsPage: { password: { env: 'PATH' } } } })
 const withPort = (): Fields => ({ 'spec.firewall': { ports: [{ port: 53 }] } })
 
 const kept = (): Fields => ({
@@ -258,6 +259,10 @@ const effects: Record<string, Effect> = {
   'spec.firewall.ports[].protocol': { value: 'udp', text: 'udp:53:cluster', with: withPort() },
   'spec.firewall.ports[].from': { value: ['10.1.0.0/16'], text: 'tcp:53:10.1.0.0/16', with: withPort() },
   'spec.firewall.ports[].roles': { value: ['worker'], text: 'MORE_PORTS="tcp:53:cluster"\nPODS', with: withPort() },
+  'spec.metrics.enabled': { value: true, text: '--listen-metrics-urls=http://127.0.0.1:2381,http://10.99.0.11:2381' },
+  'spec.metrics.statsPage.user': { value: 'viewer', text: 'stats-user\nviewer', with: withStatsPage() },
+  'spec.metrics.statsPage.password': { value: { file: 'credentials' }, text: '\nLOGIN=', with: { 'spec.metrics.enabled': true } },
+  'spec.metrics.statsPage.password.env': { value: 'PATH', text: '\nLOGIN=', with: { 'spec.metrics.enabled': true } },
   'spec.keep.unverifiedKubelets': { value: true, text: 'kubelet-certificate-authority', removes: true },
   'spec.keep.kubeProxy.mode': { value: 'ipvs', text: 'mode: ipvs', with: { 'spec.keep.kubeProxy.image': 'my/proxy:v1' } },
   'spec.keep.kubeProxy.image': { value: 'my/proxy:v1', text: '"image":"my/proxy:v1"', with: { 'spec.keep.kubeProxy.mode': 'ipvs' } },

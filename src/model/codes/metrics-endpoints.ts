@@ -1,6 +1,6 @@
 import type { CodeEntries } from '../problem.js'
 
-/** Q169 and Q466: the endpoints of `spec.metrics`. */
+/** Q179 and Q466: the endpoints of `spec.metrics`. */
 export const metricsEndpointCodes = {
   'metrics-not-possible': {
     title: 'Metrics not possible for this cluster',
