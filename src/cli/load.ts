@@ -2,6 +2,7 @@ import type { Pruned } from '../bundle/prune.js'
 import type { LoadedFile } from '../config/together.js'
 import type { Emit } from '../model/event.js'
 import type { Problem } from '../model/problem.js'
+import type { watchCluster } from '../operate/watch/watch.js'
 import type { Verbs } from './verbs.js'
 
 export interface InitOptions {
@@ -84,10 +85,12 @@ export interface Loaders {
   verbs(): Promise<Verbs>
   config(): Promise<ConfigVerbs>
   bundle(): Promise<BundleVerbs>
+  watch(): Promise<{ watchCluster: typeof watchCluster }>
 }
 
 export const loaders: Loaders = {
   verbs: () => import('../operate/index.js'),
   config: () => import('./adapt/config.js'),
   bundle: () => import('./adapt/bundle.js'),
+  watch: () => import('../operate/watch/watch.js'),
 }

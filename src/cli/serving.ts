@@ -1,15 +1,16 @@
 import { once } from 'node:events'
 import type { Snapshot } from '../model/snapshot.js'
-import { type Watcher, watchCluster } from '../operate/watch/watch.js'
+import type { Watcher } from '../operate/watch/watch.js'
 import type { Context } from './context.js'
 
 /** Watches a cluster and runs a server until the signal aborts. Prints each trouble of the watcher when it begins and when it ends. */
 export const serveWatched = async (
   file: string | undefined,
-  { signal, err }: Context,
+  { signal, err, load }: Context,
   { drift }: { drift: boolean },
   start: (watcher: Watcher, ended: AbortSignal) => Promise<{ close(): Promise<void> }>,
 ): Promise<number> => {
+  const { watchCluster } = await load.watch()
   const watcher = await watchCluster(file, { signal, drift })
   const ended = new AbortController()
   let said: readonly string[] = []

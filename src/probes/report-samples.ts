@@ -12,7 +12,7 @@ interface Tally {
   figures: ClientFigures
   /** Due times of the samples that were counted in the last round. */
   counted: Set<number>
-  lastOkMs: number
+  /** Start of the outage that went on at the end of the last round. It can be older than all recent samples. */
   failingSinceMs?: number | undefined
 }
 
@@ -23,19 +23,20 @@ const reported = (series: Series): Series[] => {
 }
 
 /** Adds the samples that were not counted yet, and returns them. */
-const count = (tally: Tally, { samples, intervalMs }: Series): Sample[] => {
-  const added = samples.filter((one) => !one.void && !tally.counted.has(one.atMs)).sort((a, b) => a.atMs - b.atMs)
+const count = (tally: Tally, series: Series): Sample[] => {
+  const { figures, counted, failingSinceMs } = tally
+  const samples = series.samples.filter((one) => !one.void).sort((a, b) => a.atMs - b.atMs)
+  const added = samples.filter((one) => !counted.has(one.atMs))
+  figures.requests += added.length
+  figures.failed += added.filter(({ ok }) => !ok).length
   tally.counted = new Set(samples.map((one) => one.atMs))
-  const { figures } = tally
-  for (const { atMs, ok } of added) {
-    figures.requests++
-    if (!ok) figures.failed++
-    // A timeout arrives after the successes that followed it.
-    const sinceMs = tally.failingSinceMs ?? (ok ? undefined : atMs)
-    if (sinceMs !== undefined) figures.longestMs = Math.max(figures.longestMs, Math.round(atMs - sinceMs + (ok ? 0 : intervalMs)))
-    if (ok) tally.lastOkMs = Math.max(tally.lastOkMs, atMs)
-    tally.failingSinceMs = sinceMs !== undefined && sinceMs > tally.lastOkMs ? sinceMs : undefined
+  // A timeout arrives after the successes that followed it, so each round looks at all recent samples again.
+  let sinceMs = failingSinceMs !== undefined && failingSinceMs < (samples[0]?.atMs ?? 0) ? failingSinceMs : undefined
+  for (const { atMs, ok } of samples) {
+    sinceMs = ok ? undefined : (sinceMs ?? atMs)
+    if (sinceMs !== undefined) figures.longestMs = Math.max(figures.longestMs, Math.round(atMs - sinceMs + series.intervalMs))
   }
+  tally.failingSinceMs = sinceMs
   return added
 }
 
@@ -50,7 +51,7 @@ export const reportSamples = (clients: Pick<Measurement, 'series'>, emit: Emit, 
     let recent: Sample[] = []
     for (const series of clients.series(Math.max(startMs, nowMs() - lateMs), nowMs()).flatMap(reported)) {
       const name = series.probe
-      const tally = tallies.get(name) ?? { figures: { name, requests: 0, failed: 0, longestMs: 0 }, counted: new Set(), lastOkMs: 0 }
+      const tally = tallies.get(name) ?? { figures: { name, requests: 0, failed: 0, longestMs: 0 }, counted: new Set() }
       tallies.set(name, tally)
       const added = count(tally, series)
       if (name === 'new connection') recent = added

@@ -84,7 +84,7 @@ const traceOf = async (spec: CommandSpec, flags: readonly string[]): Promise<str
   const calls: string[] = []
   const module = async (): Promise<never> => recording(calls)
   const words = (spec.arguments ?? []).filter((one) => one.required).map((one) => one.choices?.[0] ?? 'x')
-  const load: Loaders = { verbs: module, config: module, bundle: module }
+  const load: Loaders = { verbs: module, config: module, bundle: module, watch: module }
   const stop = new AbortController()
   // This timer starts with the first pause of --watch. Timers run in the order of their ends, however late.
   const write = (text: string) => {

@@ -7,7 +7,7 @@ import { parseReport } from '../../report/json.js'
 const mostReports = 20
 
 /** A drill names its folder after its start. No such name leads out of the folder of the drills. */
-const isId = (name: string): boolean => /^\w[\w.-]*$/.test(name)
+const isId = (name: string): boolean => /^\w[\w.-]{0,99}$/.test(name)
 
 const unlessMissing = (error: NodeJS.ErrnoException): undefined => {
   if (error.code !== 'ENOENT' && error.code !== 'ENOTDIR') throw error
