@@ -54,6 +54,18 @@ start() {
   systemctl start $units
 }
 
+# crm_node does not wait for the controller, which can miss the request. Then the node would return to the CIB at the next election.
+forget() {
+  for _ in $(seq 20); do
+    crm_node --force --remove "$node"
+    sleep 0.5
+    known=$(timeout 10 crm_node --list)
+    echo "$known" | cut -d ' ' -f 1,2 | tr ' ' '\n' | grep -qxF "$node" || return 0
+  done
+  echo "Pacemaker still lists the node $node" >&2
+  return 1
+}
+
 case $verb in
   state) state ;;
   key) base64 -w0 $key_file ;;
@@ -62,5 +74,5 @@ case $verb in
   reload) corosync-cfgtool -R ;;
   stop) for unit in $units; do ! systemctl is-active --quiet "$unit" || set -- "$@" "$unit"; done; [ $# = 0 ] || systemctl stop "$@" ;;
   start) start ;;
-  forget) crm_node --force --remove "$node" ;;
+  forget) forget ;;
 esac

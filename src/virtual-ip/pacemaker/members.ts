@@ -80,7 +80,7 @@ export const nextChange = (site: Site, states: readonly MemberState[], { wanted,
   for (const { host, remembered } of joined) {
     const stale = remembered.find(({ id }) => !listed.some(({ address }) => nodeIdOf(address) === id))
     if (!stale) continue
-    // Only a removal by name also clears the cache of Pacemaker's controller.
+    // Its successor may have the same name.
     const node = stale.name && !listed.some(({ name }) => name === stale.name) ? stale.name : String(stale.id)
     return { reason: `Pacemaker remembers the node ${node}`, run: async () => void (await tell(site, host, 'forget', { node })) }
   }
