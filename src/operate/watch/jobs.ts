@@ -2,23 +2,26 @@ import { existsSync } from 'node:fs'
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { reasonOf } from '../../base/reason.js'
+import { Slots } from '../../machine/slots.js'
 import { describe } from '../../model/codes.js'
 import { ProblemError } from '../../model/problem.js'
 import { contextOf, emptyObserved } from '../../observe/cluster-facts.js'
-import { lookAt, type Part } from '../../observe/parts.js'
+import { lookAt, type Part, type Sight } from '../../observe/parts.js'
 import { currentAccess, type Session } from '../access/session.js'
 import { observing } from '../change/claims-work.js'
-import { lookForSetAside } from '../commands/status.js'
+import { logIn, lookForSetAside } from '../commands/status.js'
 import { checkRestore } from '../reconcile/unfinished-restore.js'
 import { drillsOf } from '../state/state.js'
 import { watchedParts } from './checks.js'
 import { findDrift, isChanging } from './drift.js'
-import { intervalsMs, learn, seenAt } from './facts.js'
+import { intervalsMs, learn, seenAt, type WatchedPart } from './facts.js'
 import type { Knowledge } from './knowledge.js'
 import type { Job } from './schedule.js'
 
 const minuteMs = 60_000
 const hourMs = 60 * minuteMs
+/** All rare looks at once would make the frequent ones late on a small computer. */
+const rareAtOnce = 3
 
 export const textOf = (error: unknown): string => {
   if (error instanceof AggregateError && error.errors.length > 0) return textOf(error.errors[0])
@@ -51,19 +54,29 @@ const guarded = ({ knowledge, signal, learned }: JobContext, what: string, every
 export const partJobs = async ({ session, knowledge, signal, isDoubted, learned }: JobContext): Promise<Job[]> => {
   const { connections } = await currentAccess(session)
   const quick = contextOf({ ...(await observing(session)), signal }, connections)
-  // One late response would leave a rare check wrong for long.
+  // A first look also opens connections. One late response would leave a rare check wrong for long.
   const patient = { ...quick, deadlineMs: quick.deadlineMs + 3000 }
-  return watchedParts(session.cluster).map((part) => ({
-    everyMs: () => (isDoubted(part) ? Math.min(intervalsMs[part], 2 * minuteMs) : intervalsMs[part]),
-    run: async () => {
-      // Throws only if the signal has aborted.
-      const sight = await lookAt(part, intervalsMs[part] > minuteMs ? patient : quick).catch(() => undefined)
-      if (!sight || signal.aborted) return
-      const known = knowledge.facts[part]
-      knowledge.facts[part] = learn(known, part, sight, Date.now())
-      learned(known === undefined)
-    },
-  }))
+  const loggedIn = logIn(session)
+  const rare = new Slots(rareAtOnce)
+  const look = async (part: WatchedPart, isFirst: boolean): Promise<Sight> => {
+    const isRare = intervalsMs[part] > minuteMs
+    if (isRare || part === 'machines' || part === 'balancers') await loggedIn
+    return isRare ? rare.use(() => lookAt(part, patient), signal) : lookAt(part, isFirst ? patient : quick)
+  }
+  return watchedParts(session.cluster).map((part) => {
+    let looks = 0
+    return {
+      everyMs: () => (isDoubted(part) ? Math.min(intervalsMs[part], 2 * minuteMs) : intervalsMs[part]),
+      run: async () => {
+        // Throws only if the signal has aborted.
+        const sight = await look(part, looks++ === 0).catch(() => undefined)
+        if (!sight || signal.aborted) return
+        const known = knowledge.facts[part]
+        knowledge.facts[part] = learn(known, part, sight, Date.now())
+        learned(known === undefined)
+      },
+    }
+  })
 }
 
 /** The end of the last drill that has a report. */
