@@ -14,7 +14,7 @@ const ranks: readonly (readonly string[])[] = [
   ['report', 'probes', 'run', 'backup'],
   ['preflight', 'discover'],
   ['steps'],
-  ['check', 'doctor', 'observe', 'plan', 'elect'],
+  ['check', 'doctor', 'observe', 'plan', 'elect', 'monitoring'],
   ['etcd', 'drain'],
   ['render', 'pki', 'bundle', 'image', 'machine', 'lab', 'client'],
   ['config'],

@@ -7,7 +7,7 @@ const upgradeFile = 'test/changes/upgrade.test.ts'
 const tools = [
   ...['chromium', 'zsh', 'fish', 'python3', 'git', 'curl', 'openssl', 'perl', 'procps', 'bsdutils', 'iproute2', 'nftables', 'systemd'],
   ...['openssh-client', 'openssh-server', 'haproxy', 'skopeo', 'podman', 'docker-registry', 'tinyproxy-bin', 'apache2-utils', 'age'],
-  ...['nginx', 'libnginx-mod-stream'],
+  ...['nginx', 'libnginx-mod-stream', 'prometheus', 'prometheus-alertmanager'],
 ]
 
 const of =

@@ -53,6 +53,7 @@ import { machineRemove } from './commands/machine-remove.js'
 import { machineReplace } from './commands/machine-replace.js'
 import { machineUncordon } from './commands/machine-uncordon.js'
 import { machineList, machines } from './commands/machines.js'
+import { metricsConfig } from './commands/metrics-config.js'
 import { plan } from './commands/plan.js'
 import { preflight } from './commands/preflight.js'
 import { recover } from './commands/recover.js'
@@ -103,6 +104,7 @@ export const commands: readonly CommandSpec[] = [
   machineFence,
   machineReboot,
   machineReplace,
+  metricsConfig,
   etcdStatus,
   etcdMembers,
   etcdAlarms,
@@ -140,6 +142,7 @@ export const commands: readonly CommandSpec[] = [
 export const groups: readonly GroupSpec[] = [
   { path: 'config', summary: 'Validate and explain the cluster file' },
   { path: 'machine', summary: 'Add, remove, drain, reboot and replace machines' },
+  { path: 'metrics', summary: 'Write the files for Prometheus and Grafana' },
   { path: 'etcd', summary: 'Inspect and maintain the etcd members' },
   { path: 'backup', summary: 'Save a cluster, list and verify backups' },
   { path: 'set-aside', summary: 'List and delete the data and files that quorate kept when it replaced them' },
@@ -156,7 +159,7 @@ export const sections: readonly HelpSection[] = [
     title: 'Create and change a cluster',
     words: ['up', 'preflight', 'plan', 'apply', 'upgrade', 'machine', 'etcd', 'certs', 'secrets', 'adopt', 'leave', 'down'],
   },
-  { title: 'Inspect a cluster', words: ['status', 'check', 'doctor', 'dashboard', 'exporter', 'machines'] },
+  { title: 'Inspect a cluster', words: ['status', 'check', 'doctor', 'dashboard', 'exporter', 'metrics', 'machines'] },
   { title: 'Protect a cluster against loss', words: ['backup', 'restore', 'recover', 'set-aside'] },
   { title: 'Test failover', words: ['drill', 'heal', 'judge'] },
   { title: 'Access a cluster', words: ['kubectl', 'kubeconfig', 'image', 'ssh'] },

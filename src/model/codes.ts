@@ -28,6 +28,7 @@ import { imageCodes } from './codes/image.js'
 import { labCodes } from './codes/lab.js'
 import { machineCodes } from './codes/machine.js'
 import { metricsEndpointCodes } from './codes/metrics-endpoints.js'
+import { monitoringCodes } from './codes/monitoring.js'
 import { nodeCodes } from './codes/nodes.js'
 import { observedBackupCodes } from './codes/observed-backups.js'
 import { otherSoftwareCodes } from './codes/other-software.js'
@@ -76,6 +77,7 @@ const entries: Record<ProblemName, CodeEntry> = {
   ...drillRunCodes,
   ...historyCodes,
   ...clientCodes,
+  ...monitoringCodes,
   ...electCodes,
   ...serverCodes,
   ...egressCodes,

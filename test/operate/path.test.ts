@@ -94,6 +94,7 @@ const changeNoCluster = [
   'advise',
   ...['preflight', 'plan', 'status', 'check', 'machines', 'machine list', 'certs list', 'set-aside list', 'judge', 'kubeconfig'],
   ...['etcd status', 'etcd members', 'etcd snapshot', 'backup create', 'backup list', 'backup verify', 'image list', 'image prune'],
+  'metrics config',
   // These run the user's own programs.
   ...['ssh', 'kubectl', 'elect', 'elect-status', 'exporter', 'dashboard'],
 ]

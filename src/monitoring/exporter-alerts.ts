@@ -1,0 +1,76 @@
+import { type Alert, cluster, forEach, machine } from './alert.js'
+import { instanceAlerts, lostInstanceFor, outageAlerts, outageFor } from './machine-alerts.js'
+import { recorded } from './recording.js'
+
+/** Pending or firing. They come earlier in the group, so they have been evaluated. */
+const active = (alerts: readonly Alert[]): string => `ALERTS{alertname=~"${alerts.map(({ name }) => name).join('|')}"}`
+
+const endpointDown = 'max by (cluster) (quorate_endpoint_ready) == 0'
+const unhealthy = 'min by (cluster, machine) (quorate_machine_reachable or quorate_component_ready) == 0'
+const outage = [`on (cluster) ${active(outageAlerts)}`, `on (cluster) ${endpointDown}`]
+/** Many checks fail while a machine is down, and during a change or drill. */
+const anythingDown = [...outage, `on (cluster) ${active(instanceAlerts)}`, `on (cluster) ${unhealthy}`, 'on (cluster) quorate_operation_running == 1']
+
+const failing = (matcher: string): string => `quorate_check_status{status="fail", ${matcher}} == 1`
+/** Versions differ during the whole of an upgrade. QuorateDrift reports one that was not completed. */
+const versions = '.*/versions'
+const withOwnAlert = 'backup/recent|certificates/valid|certificates/authorities|etcd/space'
+
+/** Alerts on what `quorate exporter` publishes. They are silent about what the alerts of `spec.metrics` report. */
+export const exporterAlerts: readonly Alert[] = [
+  {
+    name: 'QuorateEndpointDown',
+    severity: 'critical',
+    when: endpointDown,
+    unless: [`on (cluster) ${active(outageAlerts)}`],
+    for: outageFor,
+    summary: `quorate exporter does not reach the API of ${cluster} through its endpoint.`,
+    command: `quorate status ${cluster}`,
+    problem: 'endpoint-unreachable',
+  },
+  {
+    name: 'QuorateMachineUnhealthy',
+    severity: 'warning',
+    when: unhealthy,
+    unless: [...outage, `on (cluster, machine) ${active(instanceAlerts)}`],
+    for: lostInstanceFor,
+    summary: `The machine ${machine} of ${cluster} does not answer over SSH, or one of its components is not ready.`,
+    command: `quorate check ${cluster}`,
+    problem: 'checks-failed',
+  },
+  {
+    name: 'QuorateChecksFail',
+    severity: 'warning',
+    when: [
+      'count by (cluster) (',
+      `  ${failing(`check!~"${versions}"`)}`,
+      `  unless (${failing(`check=~"${withOwnAlert}"`)} and on (cluster) ${recorded.answers})`,
+      ')',
+    ].join('\n'),
+    unless: anythingDown,
+    for: lostInstanceFor,
+    summary: `Checks of ${cluster} fail:${forEach('quorate_check_problem{%s}', ' {{ .Labels.check }} ({{ .Labels.code }})')}.`,
+    command: `quorate check ${cluster}`,
+    problem: 'checks-failed',
+  },
+  {
+    name: 'QuorateExporterStale',
+    severity: 'warning',
+    when: 'max by (cluster) (quorate_exporter_data_stale{part="checks"}) == 1',
+    unless: outage,
+    for: lostInstanceFor,
+    summary: `quorate exporter has no recent checks of ${cluster}, so other alerts can be missing.`,
+    command: `quorate check ${cluster}`,
+    problem: 'metrics-not-scraped',
+  },
+  {
+    name: 'QuorateDrift',
+    severity: 'info',
+    when: 'max by (cluster) (quorate_drift_steps) > 0',
+    unless: anythingDown,
+    for: '6h',
+    summary: `${cluster} differs from its cluster file.`,
+    command: `quorate plan ${cluster}`,
+    problem: 'cluster-differs-from-file',
+  },
+]

@@ -1,0 +1,135 @@
+import { statSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, describe, expect, it } from 'vitest'
+import { loadClusterFile } from '../../src/config/load.js'
+import { knownVersions } from '../../src/config/versions.js'
+import { openLab } from '../../src/lab/lab.js'
+import { labPaths } from '../../src/lab/paths.js'
+import { grafanaDashboard } from '../../src/monitoring/grafana.js'
+import { clusters, machine } from '../lab/clusters.js'
+import { startMonitoring } from '../monitoring/programs.js'
+
+// The stage old-bundle has built the earlier version.
+const [from = '', to = ''] = knownVersions.slice(-2)
+const name = 't-metrics'
+const { cwd, state, file, ok, ssh, kubectl, down } = clusters(name)
+const folder = '/var/backups/cluster'
+const planes = ['cp-1', 'cp-2', 'cp-3']
+const path = file(name, {
+  kubernetesVersion: from,
+  timing: 'fast',
+  metrics: { enabled: true },
+  backup: { folder, recipients: ['age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p'] },
+  machines: [
+    ...['lb-1', 'lb-2'].map((one, i) => machine(one, 11 + i, ['balancer'])),
+    ...planes.map((one, i) => machine(one, 21 + i, ['control-plane', 'etcd', 'worker'])),
+  ],
+})
+const out = join(cwd, 'monitoring')
+const patiently = { timeout: 180_000, interval: 1000 }
+
+let monitoring: ReturnType<typeof startMonitoring>
+afterAll(() => monitoring?.stop())
+
+const values = async (expr: string, label: string): Promise<Record<string, number>> =>
+  Object.fromEntries((await monitoring.query(expr)).map(({ labels, value }) => [labels[label], value]))
+const survived = () => values('quorate:failures_survived', 'layer')
+const healthy = { etcd: 1, 'api-server': 2, balancer: 1 }
+const quiet = async (): Promise<void> => {
+  await expect.poll(survived, patiently).toEqual(healthy)
+  await expect.poll(() => monitoring.query('ALERTS'), patiently).toEqual([])
+}
+
+/** Between the cause and the end of the repair, the receiver gets this alert, its end, and nothing else. */
+const raisesOnly = async (alert: string, left: object, cause: () => Promise<unknown>, repair: (next: string) => Promise<unknown>) => {
+  await quiet()
+  const before = monitoring.received().length
+  const news = () => monitoring.received().slice(before)
+  const lines = () => news().map(({ status, labels }) => `${status} ${labels.alertname} ${labels.machine ?? labels.cluster}`)
+  await cause()
+  await expect.poll(lines, patiently).toContain(`firing ${alert}`)
+  expect(await survived()).toEqual({ ...healthy, ...left })
+  // No other alert is on its way.
+  expect(await monitoring.query('ALERTS{copy=""}')).toHaveLength(1)
+  await repair(/^Next: (.*)/.exec(news()[0]?.annotations.description ?? '')?.[1] ?? '')
+  await expect.poll(lines, patiently).toContain(`resolved ${alert}`)
+  await quiet()
+  expect(lines()).toEqual([`firing ${alert}`, `resolved ${alert}`])
+}
+
+describe('Prometheus and Alertmanager with the files of quorate metrics config', () => {
+  it('scrape all targets', async () => {
+    await ok(['up', path])
+    await Promise.all(planes.map((one) => ssh(path, one, `mkdir -p ${folder}`)))
+    await ok(['metrics', 'config', path, '--out', out])
+    expect(statSync(join(out, `quorate-${name}.token`)).mode & 0o777).toBe(0o600)
+    monitoring = startMonitoring(labPaths(state, name).namespace, out, '30s')
+    await expect
+      .poll(() => values('sum by (job) (up)', 'job'), patiently)
+      .toEqual({ 'quorate-apiserver': 3, 'quorate-etcd': 3, 'quorate-haproxy': 2, 'quorate-machine': 5 })
+  })
+
+  it('report a dead standby balancer once', async () => {
+    await quiet()
+    const [standby = ''] = Object.keys(await values('quorate_balancer_holds_virtual_ip == 0', 'machine'))
+    const powerOff = async (): Promise<void> => {
+      const lab = openLab((await loadClusterFile(path)).cluster, state)
+      await lab.powerOff(standby).finally(() => lab.fleet.close())
+    }
+    await raisesOnly(`QuorateMachineDown ${standby}`, { balancer: 0 }, powerOff, () => ok(['up', path]))
+  })
+
+  it('report a lost etcd member once, and not its API server', () =>
+    raisesOnly(
+      'QuorateEtcdMemberDown cp-2',
+      { etcd: 0, 'api-server': 1 },
+      () => ssh(path, 'cp-2', 'systemctl stop kubelet; kill -KILL $(pidof etcd)'),
+      () => ok(['up', name]),
+    ))
+
+  it('report once that the backups of all control planes fail, with the commands that end the alert', () =>
+    raisesOnly(
+      `QuorateBackupFailed ${name}`,
+      {},
+      () => Promise.all(planes.map((one) => ssh(path, one, `rm -r ${folder} && ! systemctl start quorate-backup`))),
+      async (next) => {
+        await Promise.all(planes.map((one) => ssh(path, one, `mkdir ${folder}`)))
+        for (const command of next.split('; ')) await ok(command.split(' ').slice(1))
+      },
+    ))
+
+  it('have data for each query of the dashboard', async () => {
+    // The mark that quorate backup verify --restore leaves. That would need a second lab.
+    const mark = `cd ${folder}; for one in *.age; do touch "$one.proven-$(date -u +%Y%m%dT%H%M%SZ)"; done; systemctl start quorate-backup`
+    await ssh(path, 'cp-1', mark)
+    for (const { expr } of grafanaDashboard.panels.flatMap(({ targets }) => targets)) {
+      const query = expr.replaceAll('$cluster', name).replaceAll('$__rate_interval', '2m')
+      const numbers = async () => (await monitoring.query(query)).filter(({ value }) => Number.isFinite(value))
+      await expect.poll(numbers, { timeout: 60_000, interval: 1000, message: query }).not.toEqual([])
+    }
+  })
+
+  it('page nobody during a rolling upgrade', async () => {
+    await quiet()
+    const [before, startedMs] = [monitoring.received().length, Date.now()]
+    await ok(['upgrade', path, '--to', to])
+    expect((await kubectl(path, 'version')).out).toContain(`Server Version: ${to}`)
+    await quiet()
+    const range = `[${Math.ceil((Date.now() - startedMs) / 1000)}s]`
+    const pending = await monitoring.query(`count_over_time(ALERTS{copy=""}${range}) * 2`)
+    console.log(range, pending.map(({ labels, value }) => `${labels.alertname} ${labels.machine} ${labels.alertstate} for ${value} s`))
+    // Prometheus has seen the upgrade.
+    const restarts = await values(`changes(process_start_time_seconds{job="quorate-apiserver"}${range}) > 0`, 'machine')
+    expect(Object.keys(restarts).sort()).toEqual(planes)
+    expect(monitoring.received().slice(before).filter(({ labels }) => labels.copy === undefined)).toEqual([])
+    // A lab is too fast for the real durations. So no outage may even have begun, and no layer may have been lost.
+    expect(pending.filter(({ labels }) => labels.severity === 'critical')).toEqual([])
+    expect(await monitoring.query(`min_over_time(quorate:failures_survived${range}) < 0`)).toEqual([])
+    expect(await monitoring.query('ALERTS')).toEqual([])
+  })
+
+  it('are removed with the lab', async () => {
+    await monitoring.stop()
+    await down(name)
+  })
+})
