@@ -9,7 +9,12 @@ const endpointDown = 'max by (cluster) (quorate_endpoint_ready) == 0'
 const unhealthy = 'min by (cluster, machine) (quorate_machine_reachable or quorate_component_ready) == 0'
 const outage = [`on (cluster) ${active(outageAlerts)}`, `on (cluster) ${endpointDown}`]
 /** Many checks fail while a machine is down, and during a change or drill. */
-const anythingDown = [...outage, `on (cluster) ${active(instanceAlerts)}`, `on (cluster) ${unhealthy}`, 'on (cluster) quorate_operation_running == 1']
+const anythingDown = [
+  ...outage,
+  `on (cluster) ${active(instanceAlerts)}`,
+  `on (cluster) ${unhealthy}`,
+  'on (cluster) quorate_operation_running == 1',
+]
 
 const failing = (matcher: string): string => `quorate_check_status{status="fail", ${matcher}} == 1`
 /** Versions differ during the whole of an upgrade. QuorateDrift reports one that was not completed. */

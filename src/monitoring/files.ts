@@ -37,7 +37,11 @@ export const monitoringFiles = (cluster: Cluster, { runbookUrl, exporter, login 
     file(tokenFile(cluster), 'secret: may get /metrics of the API servers', login.token, 0o600),
     file(authorityFile(cluster), 'verifies the API servers', login.ca, 0o600),
     file('quorate-dashboard.json', 'dashboard for Grafana', dashboard),
-    file('quorate-kube-prometheus.yaml', 'objects for a Prometheus in the cluster', yaml(...kubePrometheusObjects(cluster, all, dashboard))),
+    file(
+      'quorate-kube-prometheus.yaml',
+      'objects for a Prometheus in the cluster',
+      yaml(...kubePrometheusObjects(cluster, all, dashboard)),
+    ),
   ]
   return [
     ...(ofMachines ?? []),

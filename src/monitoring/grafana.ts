@@ -32,7 +32,13 @@ const timeline = (title: string, queries: Panel['queries'], states: [string, str
   states,
   colours: [low, [1, 'green']],
 })
-const graph = (title: string, unit: string, expr: string): Panel => ({ title, type: 'timeseries', width: 8, unit, queries: byMachine(expr) })
+const graph = (title: string, unit: string, expr: string): Panel => ({
+  title,
+  type: 'timeseries',
+  width: 8,
+  unit,
+  queries: byMachine(expr),
+})
 
 /** Each list is a row. */
 const rows: Panel[][] = [
@@ -81,7 +87,11 @@ const rows: Panel[][] = [
     graph('Connections through haproxy', 'short', of('haproxy_backend_current_sessions', job('haproxy'), `proxy="${haproxyBackend}"`)),
   ],
   [
-    graph('etcd: share of the quota', 'percentunit', `${etcd('etcd_mvcc_db_total_size_in_bytes')} / ${etcd('etcd_server_quota_backend_bytes')}`),
+    graph(
+      'etcd: share of the quota',
+      'percentunit',
+      `${etcd('etcd_mvcc_db_total_size_in_bytes')} / ${etcd('etcd_server_quota_backend_bytes')}`,
+    ),
     graph(
       'etcd: flush to disk, 99th percentile',
       's',

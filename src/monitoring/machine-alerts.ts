@@ -137,16 +137,16 @@ export const instanceAlerts: readonly Alert[] = [
 
 /** A target does not answer, although its program works. */
 export const metricsMissing: Alert = {
-    ...lost,
-    name: 'QuorateMetricsMissing',
-    when: [
-      'count by (cluster, job) (',
-      `  (${gaugesMissing})`,
-      `  or (${up('apiserver')} == 0 and on (cluster, machine) ${working('api-server')} == 1)`,
-      `  or ${up('exporter')} == 0`,
-      ')',
-    ].join('\n'),
-    summary: `Prometheus cannot scrape {{ $value }} of the targets of {{ $labels.job }} in ${cluster}, so other alerts can be missing.`,
-    command: 'quorate explain Q7602',
-    problem: 'metrics-not-scraped',
-  }
+  ...lost,
+  name: 'QuorateMetricsMissing',
+  when: [
+    'count by (cluster, job) (',
+    `  (${gaugesMissing})`,
+    `  or (${up('apiserver')} == 0 and on (cluster, machine) ${working('api-server')} == 1)`,
+    `  or ${up('exporter')} == 0`,
+    ')',
+  ].join('\n'),
+  summary: `Prometheus cannot scrape {{ $value }} of the targets of {{ $labels.job }} in ${cluster}, so other alerts can be missing.`,
+  command: 'quorate explain Q7602',
+  problem: 'metrics-not-scraped',
+}

@@ -2,8 +2,7 @@ import { jobName, machineMetrics, type ScrapeJob, scrapeJobs } from '../model/me
 import { haproxyChecks } from '../render/haproxy.js'
 
 /** Selects the series of some jobs. Other jobs of the same Prometheus can scrape the same programs. */
-export const ofJobs = (...jobs: (ScrapeJob | 'exporter')[]): string =>
-  `job${jobs.length > 1 ? '=~' : '='}"${jobs.map(jobName).join('|')}"`
+export const ofJobs = (...jobs: (ScrapeJob | 'exporter')[]): string => `job${jobs.length > 1 ? '=~' : '='}"${jobs.map(jobName).join('|')}"`
 
 /** Names of the recorded series. */
 export const recorded = {

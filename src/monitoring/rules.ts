@@ -3,8 +3,8 @@ import { problemCodes } from '../model/problem-codes.js'
 import type { Alert } from './alert.js'
 import { exporterAlerts } from './exporter-alerts.js'
 import { instanceAlerts, metricsMissing, outageAlerts } from './machine-alerts.js'
-import { upkeepAlerts } from './upkeep-alerts.js'
 import { type RecordingRule, recordingRules } from './recording.js'
+import { upkeepAlerts } from './upkeep-alerts.js'
 
 export interface AlertingRule {
   alert: string

@@ -4,7 +4,8 @@ import { ofEtcd } from './recording.js'
 
 const backupFailed = `max by (cluster) (${gauge.backupFailed}) == 1`
 const authorities = '".*[/-]ca[.]crt"'
-const daysLeft = (match: '=~' | '!~'): string => `(min by (cluster) (${gauge.certificateExpiry}{name${match}${authorities}}) - time()) / 86400`
+const daysLeft = (match: '=~' | '!~'): string =>
+  `(min by (cluster) (${gauge.certificateExpiry}{name${match}${authorities}}) - time()) / 86400`
 const days = '{{ $value | printf "%.0f" }} days'
 const slow = { severity: 'warning', for: '15m' } as const
 

@@ -117,11 +117,19 @@ describe('Prometheus and Alertmanager with the files of quorate metrics config',
     await quiet()
     const range = `[${Math.ceil((Date.now() - startedMs) / 1000)}s]`
     const pending = await monitoring.query(`count_over_time(ALERTS{copy=""}${range}) * 2`)
-    console.log(range, pending.map(({ labels, value }) => `${labels.alertname} ${labels.machine} ${labels.alertstate} for ${value} s`))
+    console.log(
+      range,
+      pending.map(({ labels, value }) => `${labels.alertname} ${labels.machine} ${labels.alertstate} for ${value} s`),
+    )
     // Prometheus has seen the upgrade.
     const restarts = await values(`changes(process_start_time_seconds{job="quorate-apiserver"}${range}) > 0`, 'machine')
     expect(Object.keys(restarts).sort()).toEqual(planes)
-    expect(monitoring.received().slice(before).filter(({ labels }) => labels.copy === undefined)).toEqual([])
+    expect(
+      monitoring
+        .received()
+        .slice(before)
+        .filter(({ labels }) => labels.copy === undefined),
+    ).toEqual([])
     // A lab is too fast for the real durations. So no outage may even have begun, and no layer may have been lost.
     expect(pending.filter(({ labels }) => labels.severity === 'critical')).toEqual([])
     expect(await monitoring.query(`min_over_time(quorate:failures_survived${range}) < 0`)).toEqual([])

@@ -63,7 +63,11 @@ const causes: [broken: string[], alerts: string[], survived?: number[] | undefin
   [['lb-1 haproxy'], ['BalancerCannotTakeOver'], [1, 2, 0], nginx],
   [['lb-2 keepalived'], ['BalancerCannotTakeOver'], [1, 2, 0]],
   [['lb-1 keepalived', 'lb-2 keepalived'], ['VirtualIpUnassigned'], [1, 2, -1]],
-  [['lb-1', 'lb-2'], ['VirtualIpUnassigned', 'MachineDown', 'MachineDown'], [1, 2, -1]],
+  [
+    ['lb-1', 'lb-2'],
+    ['VirtualIpUnassigned', 'MachineDown', 'MachineDown'],
+    [1, 2, -1],
+  ],
   [['split'], ['VirtualIpDuplicated']],
   [['lb-2 to cp-1'], ['BackendDown'], [1, 2, 1]],
   [['cp-2'], ['MachineDown'], [0, 1, 1]],
@@ -73,7 +77,11 @@ const causes: [broken: string[], alerts: string[], survived?: number[] | undefin
   [['cp-2 apiserver'], ['ApiServerDown'], [1, 1, 1]],
   [['cp-2 apiserver'], ['ApiServerDown'], [1, 1, 1], nginx],
   [['cp-1 apiserver', 'cp-2 apiserver', 'cp-3 apiserver'], ['ApiDown'], [1, -1, 1]],
-  [['cp-1', 'cp-2 etcd'], ['EtcdQuorumLost', 'MachineDown', 'EtcdMemberDown'], [-2, -1, 1]],
+  [
+    ['cp-1', 'cp-2 etcd'],
+    ['EtcdQuorumLost', 'MachineDown', 'EtcdMemberDown'],
+    [-2, -1, 1],
+  ],
   [['network'], ['ClusterUnreachable']],
   [['token'], ['MetricsMissing'], [1, 2, 1]],
   [['lb-1 machine'], ['MetricsMissing']],
@@ -87,7 +95,10 @@ const causes: [broken: string[], alerts: string[], survived?: number[] | undefin
   [['full'], ['EtcdNearlyFull']],
   [['w-1'], ['MachineUnhealthy']],
   [['clocks'], ['ChecksFail']],
-  [['clocks', 'backup'], ['ChecksFail', 'BackupFailed']],
+  [
+    ['clocks', 'backup'],
+    ['ChecksFail', 'BackupFailed'],
+  ],
   [['clocks', 'change'], []],
   [['stale'], ['ExporterStale']],
   [['cp-2'], ['MachineUnhealthy'], undefined, observed],
@@ -136,7 +147,10 @@ describe('with the real durations', () => {
 
   const says = (broken: string, alertname: string, labels: object, summary: string, next: string, code: string, anchor: string) =>
     passes({
-      input_series: [...seriesOf('prod', () => [broken], both, 21), ...seriesOf('other', (minute) => (minute > 19 ? [broken] : []), both, 21)],
+      input_series: [
+        ...seriesOf('prod', () => [broken], both, 21),
+        ...seriesOf('other', (minute) => (minute > 19 ? [broken] : []), both, 21),
+      ],
       alert_rule_test: [
         {
           alertname,
@@ -157,7 +171,15 @@ describe('with the real durations', () => {
 
   it('an alert names the machine, the command and the page', () => {
     const summary = 'The machine lb-2 of prod does not answer.'
-    says('lb-2', 'QuorateMachineDown', { machine: 'lb-2', zone: 'z2' }, summary, 'quorate status prod', 'Q5951', 'q5951-machine-unreachable')
+    says(
+      'lb-2',
+      'QuorateMachineDown',
+      { machine: 'lb-2', zone: 'z2' },
+      summary,
+      'quorate status prod',
+      'Q5951',
+      'q5951-machine-unreachable',
+    )
   })
 
   it('an alert lists the failed checks of its own cluster', () => {

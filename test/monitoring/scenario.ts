@@ -75,7 +75,11 @@ export const seriesOf = (cluster: string, broken: Broken, shape: Shape, minutes:
     gauge('quorate_balancers_needed', () => 1)
     const haproxy = shape.haproxy ? on(one, 'haproxy') : () => {}
     for (const server of planes)
-      haproxy('haproxy_server_status', (s) => s.ready(server) && !s.has(`${one} to ${server}`), `,proxy="readyz",server="${server}",state="UP"`)
+      haproxy(
+        'haproxy_server_status',
+        (s) => s.ready(server) && !s.has(`${one} to ${server}`),
+        `,proxy="readyz",server="${server}",state="UP"`,
+      )
   }
   if (shape.exporter) {
     const gauge = target('exporter', '', (s) => !s.has('exporter'))

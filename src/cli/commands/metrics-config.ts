@@ -12,7 +12,10 @@ export const metricsConfig = defineCommand({
   flags: [
     { flags: '--out <folder>', about: 'Folder for the files', default: 'monitoring' },
     { flags: '--exporter <host:port>', about: 'Also scrape quorate exporter at this address' },
-    { flags: '--runbook-url <url>', about: 'Where you publish docs/reference/codes.md, for the links of alerts. Default: the file on this computer' },
+    {
+      flags: '--runbook-url <url>',
+      about: 'Where you publish docs/reference/codes.md, for the links of alerts. Default: the file on this computer',
+    },
     outputFlag(['text', 'json', 'yaml'], 'The files that were written'),
   ],
   examples: [

@@ -60,7 +60,11 @@ const write = async (folder: string, files: readonly MonitoringFile[]): Promise<
 }
 
 /** Writes the files for Prometheus and Grafana. Throws metrics-not-enabled, metrics-token-missing, prometheus-config-exists. */
-export const metricsConfig = async (file: string | undefined, request: MetricsConfigRequest, options: VerbOptions): Promise<MetricsConfig> => {
+export const metricsConfig = async (
+  file: string | undefined,
+  request: MetricsConfigRequest,
+  options: VerbOptions,
+): Promise<MetricsConfig> => {
   const { exporter } = request
   const runbookUrl = runbookOf(request.runbookUrl)
   if (exporter !== undefined && !(/^([\w.-]+|\[[\da-f:]+\]):\d+$/i.test(exporter) && URL.canParse(`http://${exporter}`)))
