@@ -7,7 +7,7 @@ import { Chart } from './chart.js'
 import { Badge, Card, Folded, Sign } from './parts.js'
 import { type Clock, roughly, when } from './time.js'
 
-const marks = { done: 'good', failed: 'bad', killed: 'bad', warning: 'open' } as const
+const marks = { done: 'good', failed: 'bad', killed: 'bad', warning: 'warn' } as const
 
 const Clients = ({ clients }: { clients: readonly ClientFigures[] }): VNode => (
   <table>
@@ -105,7 +105,7 @@ export const Run = ({ activity, clock }: { activity: Activity; clock: Clock }): 
       {samples.length > 1 && (
         <>
           <Chart samples={samples} label="Latency of new connections" />
-          <p class="small">New connections: 95th percentile. Bars are failures.</p>
+          <p class="small">New connections, 95th percentile; bars: failures</p>
         </>
       )}
     </>

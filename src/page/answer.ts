@@ -67,18 +67,18 @@ export const answerOf = (snapshot: Snapshot, clock: Clock): Answer => {
 
   const last = layers.filter((one) => one.survives === 0)
   if (last.length > 0) {
-    const reason = `It needs all that serve now: ${named(last)}.`
+    const reason = `Serving now, with none to spare: ${named(last)}.`
     const broken = layers.some((one) => one.serving < one.total) || failed.length > 0
     const headline = `${name} serves, but one more failure can stop it`
-    return { mark: 'open', word: 'Not redundant', headline, reason, remedy: broken ? remedy : 'Add machines to the cluster file.' }
+    return { mark: 'warn', word: 'Not redundant', headline, reason, remedy: broken ? remedy : 'Add machines to the cluster file.' }
   }
   const short = layers.filter((one) => one.serving < one.total)
   if (short.length > 0 || failed.length > 0) {
     const reason = failed[0]?.evidence ?? `Serving: ${named(short)}.`
     const but = failed.length === 0 ? 'not complete' : `${plural(failed.length, 'check')} ${failed.length === 1 ? 'fails' : 'fail'}`
-    return { mark: 'open', word: 'Needs attention', headline: `${name} is redundant, but ${but}`, reason, remedy }
+    return { mark: 'warn', word: 'Needs attention', headline: `${name} is redundant, but ${but}`, reason, remedy }
   }
-  const survives = `Each layer survives ${plural(Math.min(...layers.map((one) => one.survives)), 'more failure')}.`
+  const survives = `Each layer survives at least ${plural(Math.min(...layers.map((one) => one.survives)), 'failure')}.`
   const passed = checks?.items.filter((one) => one.verdict === 'True').length ?? 0
   const checked =
     checks === undefined || isStale(checks, clock)

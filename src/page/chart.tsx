@@ -39,7 +39,7 @@ const options = (width: number): uPlot.Options => ({
   ],
   series: [
     {},
-    { stroke: colour('accent-fill'), fill: colour('accent-wash'), width: 2, points: { show: false } },
+    { stroke: colour('accent-fill'), fill: colour('accent-wash'), width: 2, points: { size: 4, space: 24, fill: colour('accent-fill') } },
     {
       scale: 'failed',
       fill: colour('bad-fill'),

@@ -2,8 +2,8 @@ import type { VNode } from 'preact'
 import type { Snapshot, WatchedCheck } from '../model/snapshot.js'
 import { plural } from '../report/format.js'
 import { openChecks } from './answer.js'
-import { Age, Card, Folded, Remedy, Sign } from './parts.js'
-import type { Clock } from './time.js'
+import { Age, Badge, Card, Folded, Remedy, Sign } from './parts.js'
+import { type Clock, isStale } from './time.js'
 
 const looks = {
   True: { mark: 'good', word: 'passed' },
@@ -44,6 +44,24 @@ const List = ({ checks }: { checks: readonly WatchedCheck[] }): VNode => (
   </ul>
 )
 
+/** One badge for each first part of the ids, with its worst verdict. */
+const Areas = ({ checks, stale }: { checks: readonly WatchedCheck[]; stale: boolean }): VNode => {
+  const areaOf = ({ id }: WatchedCheck): string => id.replace(/\/.*/, '')
+  return (
+    <p class="areas">
+      {[...new Set(checks.map(areaOf))].map((area) => {
+        const verdicts = checks.filter((one) => areaOf(one) === area).map((one) => one.verdict)
+        const worst = (['False', 'Unknown'] as const).find((one) => verdicts.includes(one)) ?? 'True'
+        return (
+          <Badge key={area} mark={stale ? 'plain' : looks[worst].mark}>
+            {area} {verdicts.filter((one) => one === 'True').length}/{verdicts.length}
+          </Badge>
+        )
+      })}
+    </p>
+  )
+}
+
 export const Checks = ({ snapshot, clock }: { snapshot: Snapshot; clock: Clock }): VNode => {
   const { checks } = snapshot
   const passed = checks?.items.filter((one) => one.verdict === 'True') ?? []
@@ -51,6 +69,7 @@ export const Checks = ({ snapshot, clock }: { snapshot: Snapshot; clock: Clock }
   return (
     <Card title="Checks" aside={<Age part={checks} clock={clock} />}>
       {checks === undefined && <p class="small">The checks have no result yet.</p>}
+      <Areas checks={checks?.items.filter((one) => one.verdict !== 'NotApplicable') ?? []} stale={isStale(checks, clock)} />
       <List checks={openChecks(snapshot)} />
       {passed.length > 0 && <Folded summary={`${plural(passed.length, 'check')} passed`}>{() => <List checks={passed} />}</Folded>}
       {others.length > 0 && <Folded summary={`${others.length} not applicable`}>{() => <List checks={others} />}</Folded>}

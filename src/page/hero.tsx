@@ -8,7 +8,7 @@ import { type Clock, isStale } from './time.js'
 const Layer = ({ layer, clock }: { layer: WatchedLayer; clock: Clock }): VNode => {
   const { total, serving, needed, survives } = layer
   const stale = isStale(layer, clock)
-  const mark = stale ? 'plain' : survives > 0 ? 'good' : survives === 0 ? 'open' : 'bad'
+  const mark = stale ? 'plain' : survives > 0 ? 'good' : survives === 0 ? 'warn' : 'bad'
   return (
     <li class={`layer ${mark}`} data-layer={layer.layer}>
       <h2>{layerWords[layer.layer].title}</h2>
@@ -40,7 +40,7 @@ export const Hero = ({ view, answer, clock }: { view: View; answer: Answer; cloc
         <h1 aria-live="polite">{answer.headline}</h1>
         <p class="reason">{answer.reason}</p>
         {answer.remedy !== undefined &&
-          (busy ? <p class="reason">quorate {busy} is running. Wait for its end before you repair.</p> : <Remedy text={answer.remedy} />)}
+          (busy ? <p class="reason">Wait until quorate {busy} has ended before you repair.</p> : <Remedy text={answer.remedy} />)}
       </div>
       <ul class="layers" aria-label="Failures that each layer survives">
         {layers.map((layer) => (

@@ -50,11 +50,11 @@ const DueList = ({ items, clock }: { items: readonly Due[]; clock: Clock }): VNo
   <ul class="rows">
     {items.map((item) => (
       <li key={`${item.kind} ${item.what}`}>
-        <Sign mark={item.soon ? 'open' : 'plain'} label={item.soon ? 'needs attention' : 'later'} />
+        <Sign mark={item.soon ? 'warn' : 'plain'} label={item.soon ? 'needs attention' : 'later'} />
         <div>
           <p>{item.what}</p>
           <p class="small">{timesOf(item, clock)}</p>
-          {item.soon && item.command && <Command text={item.command} />}
+          {(item.soon || (item.kind === 'drill' && item.lastMs === undefined)) && item.command && <Command text={item.command} />}
         </div>
       </li>
     ))}
@@ -82,7 +82,7 @@ export const Drift = ({ snapshot: { drift, cluster }, clock }: Props): VNode | n
   return (
     <Card title="Cluster file" aside={<Age part={drift} clock={clock} />}>
       <p>
-        <Sign mark={same ? 'good' : 'open'} />{' '}
+        <Sign mark={same ? 'good' : 'warn'} />{' '}
         {same ? 'The cluster matches its file.' : `${plural(drift.steps, 'step')} to apply, ${plural(drift.edits, 'edit')} by hand.`}
       </p>
       {drift.first.slice(0, 3).map(({ title, machine }) => (

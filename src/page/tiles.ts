@@ -9,7 +9,7 @@ const either = (good: boolean, yes: string, no: string): Chip => (good ? { text:
 const memberChips = {
   leader: { text: 'etcd leader', tone: 'lead' },
   follower: { text: 'etcd follower', tone: 'good' },
-  learner: { text: 'etcd learner', tone: 'open' },
+  learner: { text: 'etcd learner', tone: 'warn' },
   'no-leader': { text: 'etcd has no leader', tone: 'bad' },
   down: { text: 'etcd down', tone: 'bad' },
 } as const
@@ -18,7 +18,7 @@ const proxyChips = ({ running, backends, standby }: NonNullable<WatchedMachine['
   if (!running) return [{ text: 'proxy down', tone: 'bad' }]
   const up = backends.filter((one) => one.up).length
   const text = backends.length === 0 ? 'proxy runs' : `${up}/${backends.length} backends`
-  const tone = up === backends.length ? 'good' : up === 0 ? 'bad' : 'open'
+  const tone = up === backends.length ? 'good' : up === 0 ? 'bad' : 'warn'
   return [...(standby === undefined || holds ? [] : [either(standby === 'ready', 'standby', 'cannot take over')]), { text, tone }]
 }
 
@@ -34,7 +34,7 @@ const chipsOf = (machine: WatchedMachine, { virtualIp, leases }: Snapshot, clock
     [apiServer, apiServer && [either(apiServer.ready, 'API ready', 'API not ready')]],
     [etcd, etcd && [memberChips[etcd.state]]],
     [node, node && (node.ready && (apiServer || ssh?.reachable === false) ? [] : [either(node.ready, 'node ready', 'node not ready')])],
-    [node, node?.cordoned ? [{ text: 'cordoned', tone: 'open' }] : []],
+    [node, node?.cordoned ? [{ text: 'cordoned', tone: 'warn' }] : []],
     [led.length > 0 ? leases : undefined, led.map((one) => ({ text: one.name.replace(/^kube-/, ''), tone: 'lead' }))],
   ]
   const chips = parts.flatMap(([part, some = []]): Chip[] =>
@@ -61,7 +61,9 @@ export const tileOf = (machine: WatchedMachine, snapshot: Snapshot, clock: Clock
   const { name, address, roles, zone = '' } = machine
   const chips = chipsOf(machine, snapshot, clock)
   const detail = [address, versionOf(machine)].filter(Boolean).join(' · ')
-  const mark = (['bad', 'open'] as const).find((tone) => chips.some((one) => one.tone === tone)) ?? 'good'
+  // A backend that is down is the trouble of another machine.
+  const own = chips.filter(({ text, tone }) => tone !== 'warn' || !text.endsWith('backends'))
+  const mark = (['bad', 'open', 'warn'] as const).find((tone) => own.some((one) => one.tone === tone)) ?? 'good'
   const hint = [`${name} · ${detail}`, chips.map((one) => one.text).join(', '), ...reasonsOf(machine)].join('\n')
   const holds = snapshot.virtualIp?.holders.includes(name) === true && !isStale(snapshot.virtualIp, clock)
   return { name, zone, roles, chips, detail, mark, hint, holds }

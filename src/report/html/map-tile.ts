@@ -54,8 +54,9 @@ const star = html`<path d="M8 1l2.1 4.6 5 .6-3.7 3.4 1 5L8 12.1l-4.4 2.5 1-5L.9 
 const placeChips = (chips: readonly Chip[], room: number): (Chip & Box)[] => {
   let [x, y] = [0, 0]
   return chips.map((chip) => {
-    const text = cut(chip.text, (room - 26) / letterWidth)
-    const width = text.length * letterWidth + (chip.tone === 'good' || chip.tone === 'plain' ? 10 : 26)
+    const text = cut(chip.text, (room - 27) / 6.9)
+    const narrow = text.match(/[ fiIjlrt/-]/g)?.length ?? 0
+    const width = text.length * 6.9 - narrow * 3.1 + (chip.tone === 'good' || chip.tone === 'plain' ? 12 : 27)
     if (x > 0 && x + width > room) [x, y] = [0, y + chipLine]
     x += width + 4
     return { ...chip, text, x: x - width - 4, y, width, height: 19 }
@@ -74,6 +75,7 @@ const chipColours = {
   lead: ['accent', 'card'],
   bad: ['bad-wash', 'bad'],
   open: ['open-wash', 'open'],
+  warn: ['warn-wash', 'warn'],
 } as const
 
 const drawChip = ({ text, tone, x, y, width, height }: Chip & Box): Markup => {
@@ -81,7 +83,7 @@ const drawChip = ({ text, tone, x, y, width, height }: Chip & Box): Markup => {
   const sign =
     tone === 'lead'
       ? html`<g transform="translate(${px(x + 6)} ${px(y + 4)}) scale(.7)">${star}</g>`
-      : (tone === 'bad' || tone === 'open') && seal(x + 5, y + 3.5, tone, 12)
+      : tone !== 'good' && tone !== 'plain' && seal(x + 5, y + 3.5, tone, 12)
   return html`<rect x="${px(x)}" y="${px(y)}" width="${px(width)}" height="${height}" rx="5" fill="var(--${ground})"/>${sign}<text x="${px(x + width / 2 + (sign ? 7 : 0))}" y="${px(y + 13.5)}" font-size="11" text-anchor="middle" fill="var(--${ink})">${text}</text>`
 }
 

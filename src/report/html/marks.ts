@@ -1,13 +1,15 @@
 import { html, type Markup } from './markup.js'
 
-export type Mark = 'good' | 'bad' | 'open' | 'plain'
+/** Only the dashboard uses `warn`, and has colours for it. */
+export type Mark = 'good' | 'bad' | 'open' | 'plain' | 'warn'
 
-/** Shapes that differ without colour: a check, a cross, a question mark in a ring, a dash. Size 16 by 16. */
+/** Shapes that differ without colour: a check, a cross, a question mark in a ring, a dash, a warning triangle. Size 16 by 16. */
 export const shape = (mark: Mark): Markup =>
   ({
     good: html`<path d="M3 8.6 6.6 12 13 4.6" fill="none" stroke="currentColor" stroke-width="2.4" stroke-linecap="round" stroke-linejoin="round"/>`,
     bad: html`<path d="M4 4l8 8M12 4l-8 8" fill="none" stroke="currentColor" stroke-width="2.6" stroke-linecap="round"/>`,
     open: html`<circle cx="8" cy="8" r="6.6" fill="none" stroke="currentColor" stroke-width="1.6"/><path d="M6 6.3a2 2 0 1 1 2.7 2c-.5.2-.7.5-.7 1" fill="none" stroke="currentColor" stroke-width="1.6" stroke-linecap="round"/><circle cx="8" cy="11.6" r="1" fill="currentColor"/>`,
+    warn: html`<path d="M8 2 14.8 14H1.2zM8 6.5v3M8 11.8v.1" fill="none" stroke="currentColor" stroke-width="1.6" stroke-linecap="round" stroke-linejoin="round"/>`,
     plain: html`<path d="M4 8h8" fill="none" stroke="currentColor" stroke-width="2.4" stroke-linecap="round"/>`,
   })[mark]
 

@@ -1,0 +1,39 @@
+import { describe, expect, it } from 'vitest'
+import type { Snapshot } from '../../src/model/snapshot.js'
+import { answerOf } from '../../src/page/answer.js'
+import { partsOf } from '../../src/page/remedy.js'
+import { sampleSnapshot } from './views.js'
+
+const changed = (change: (snapshot: Snapshot) => unknown): Snapshot => {
+  const snapshot = sampleSnapshot()
+  change(snapshot)
+  return snapshot
+}
+
+describe('the answer of the page', () => {
+  it.each([
+    ['a healthy cluster', sampleSnapshot(), 'Redundant', undefined],
+    ['a lost worker', sampleSnapshot({ down: ['w-1'] }), 'Needs attention', 'quorate up prod.yaml'],
+    ['a lost standby', sampleSnapshot({ down: ['lb-2'] }), 'Not redundant', 'quorate up prod.yaml'],
+    ['a lost quorum', sampleSnapshot({ down: ['cp-1', 'cp-2'] }), 'Failing', 'quorate up prod.yaml'],
+    ['two holders, before a check fails', changed((one) => one.virtualIp?.holders.push('lb-2')), 'Failing', 'quorate check prod'],
+    ['old data', sampleSnapshot({ ageMs: 700_000 }), 'Stale', 'quorate check prod'],
+    ['a layer that was never seen', changed((one) => one.layers.pop()), 'Unknown', undefined],
+  ])('for %s', (_, snapshot, word, remedy) => {
+    const answer = answerOf(snapshot, { nowMs: Date.now(), lost: false })
+    expect([answer.word, answer.remedy]).toEqual([word, remedy])
+  })
+})
+
+describe('the commands in a remedy', () => {
+  it.each([
+    ['quorate up ./prod.yaml', ['quorate up ./prod.yaml']],
+    ['quorate ssh lb-1 -- "cut -d, -f1; true"', ['quorate ssh lb-1 -- "cut -d, -f1; true"']],
+    ['see the difference: quorate plan. Make the same edit', ['quorate plan']],
+    ['first: quorate status; then: quorate heal (it reverts faults)', ['quorate status', 'quorate heal']],
+    ['quorate only observes this cluster, so repair it with your own tools', []],
+    ['wait until quorate has ended', []],
+  ])('%s', (remedy, commands) => {
+    expect(partsOf(remedy).flatMap((part) => (part.isCommand ? [part.text] : []))).toEqual(commands)
+  })
+})
