@@ -9,6 +9,8 @@ const height = 116
 const colour = (name: string) => (): string => getComputedStyle(document.body).getPropertyValue(`--${name}`)
 const axis = { stroke: colour('soft'), font: '11px system-ui, sans-serif', ticks: { show: false } }
 
+const timeRange = (first: number, last: number): [number, number] => [Math.min(first, last - 30_000), last]
+
 const options = (width: number): uPlot.Options => ({
   width,
   height,
@@ -17,7 +19,7 @@ const options = (width: number): uPlot.Options => ({
   legend: { show: false },
   cursor: { show: false },
   scales: {
-    x: { range: (_, first, last) => [Math.min(first, last - 30_000), last] },
+    x: { range: ({ data: [times] }) => timeRange(times[0] ?? 0, times[times.length - 1] ?? 0) },
     y: { range: (_, __, most) => [0, Math.max(4, (most ?? 0) * 1.2)] },
     failed: { range: [0, 1] },
   },

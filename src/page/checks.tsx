@@ -64,13 +64,19 @@ const Areas = ({ checks, stale }: { checks: readonly WatchedCheck[]; stale: bool
 
 export const Checks = ({ snapshot, clock }: { snapshot: Snapshot; clock: Clock }): VNode => {
   const { checks } = snapshot
+  const open = openChecks(snapshot)
+  // One failure makes many other checks unknown.
+  const shown = open.filter((one) => one.verdict === 'False').length || 3
   const passed = checks?.items.filter((one) => one.verdict === 'True') ?? []
   const others = checks?.items.filter((one) => one.verdict === 'NotApplicable') ?? []
   return (
     <Card title="Checks" aside={<Age part={checks} clock={clock} />}>
       {checks === undefined && <p class="small">The checks have no result yet.</p>}
       <Areas checks={checks?.items.filter((one) => one.verdict !== 'NotApplicable') ?? []} stale={isStale(checks, clock)} />
-      <List checks={openChecks(snapshot)} />
+      <List checks={open.slice(0, shown)} />
+      {open.length > shown && (
+        <Folded summary={`${plural(open.length - shown, 'check')} without a result`}>{() => <List checks={open.slice(shown)} />}</Folded>
+      )}
       {passed.length > 0 && <Folded summary={`${plural(passed.length, 'check')} passed`}>{() => <List checks={passed} />}</Folded>}
       {others.length > 0 && <Folded summary={`${others.length} not applicable`}>{() => <List checks={others} />}</Folded>}
     </Card>

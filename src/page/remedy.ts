@@ -1,5 +1,5 @@
 /** A command starts a remedy or follows a colon. It ends with the sentence, but not within quotes. "quorate only observes" is a sentence. */
-const command = /(?:^|(?<=:) )(quorate (?!only )(?:"[^"\n]*"|'[^'\n]*'|(?![.,;](?:\s|$)| \()[^\n])+)(?:[.,;](?:\s|$))?/
+const command = /(?:^|(?<=:) )(quorate (?!only )(?:"[^"\n]*"|'[^'\n]*'|(?![.,;)](?:\s|$)| \()[^\n])+)(?:[.,;](?:\s|$))?/
 
 /** Divides a remedy into sentences and commands, so that a command can be copied alone. */
 export const partsOf = (remedy: string): { text: string; isCommand: boolean }[] =>

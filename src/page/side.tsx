@@ -39,7 +39,7 @@ export const Leaders = ({ snapshot: { leases, machines }, clock }: Props): VNode
 
 const timesOf = ({ kind, lastMs, dueMs }: Due, clock: Clock): string => {
   const expires = kind === 'certificate' || kind === 'authority'
-  const last = lastMs === undefined ? !expires && 'never' : `${kind === 'set-aside' ? 'oldest' : 'last'} ${when(lastMs, clock)}`
+  const last = lastMs === undefined ? !expires && 'none yet' : `${kind === 'set-aside' ? 'oldest' : 'last'} ${when(lastMs, clock)}`
   if (dueMs === undefined) return last || ''
   const left = dueMs - clock.nowMs
   const next = left < 0 ? `${expires ? 'expired' : 'was due'} ${roughly(-left)} ago` : `${expires ? 'expires' : 'due'} in ${roughly(left)}`

@@ -16,6 +16,10 @@ export const roughly = (ms: number): string => {
 
 export const timeOfDay = (ms: number): string => new Date(ms).toTimeString().slice(0, 8)
 
-/** Without the server, the clock stands still, so an age would be wrong. */
+/** Without the server, the clock stands still, so an age would be wrong. Seconds would make the browser paint all the time. */
 export const when = (ms: number, { nowMs, lost }: Clock): string =>
-  lost && nowMs - ms < 86_400_000 ? `at ${timeOfDay(ms)}` : `${roughly(nowMs - ms)} ago`
+  lost && nowMs - ms < 86_400_000
+    ? `at ${timeOfDay(ms)}`
+    : nowMs - ms < 100_000
+      ? `at ${timeOfDay(ms).slice(0, 5)}`
+      : `${roughly(nowMs - ms)} ago`

@@ -56,7 +56,8 @@ const placeChips = (chips: readonly Chip[], room: number): (Chip & Box)[] => {
   return chips.map((chip) => {
     const text = cut(chip.text, (room - 27) / 6.9)
     const narrow = text.match(/[ fiIjlrt/-]/g)?.length ?? 0
-    const width = text.length * 6.9 - narrow * 3.1 + (chip.tone === 'good' || chip.tone === 'plain' ? 12 : 27)
+    const wide = text.match(/[mw]/g)?.length ?? 0
+    const width = text.length * 6.9 - narrow * 3 + wide * 3.5 + (chip.tone === 'good' || chip.tone === 'plain' ? 12 : 28)
     if (x > 0 && x + width > room) [x, y] = [0, y + chipLine]
     x += width + 4
     return { ...chip, text, x: x - width - 4, y, width, height: 19 }
