@@ -24,7 +24,9 @@ const checkMetrics = ({ checks }: Snapshot, fresh: Fresh): Metric[] => {
     return Object.values(statusOf).map((status): Row => [{ check: id, status }, status === now])
   })
   const problems = current.flatMap(({ id, code, severity = 'error' }): Row[] => (code ? [[{ check: id, code, severity }, 1]] : []))
+  const times = current.flatMap(({ id, atMs }): Row[] => (atMs === undefined ? [] : [[{ check: id }, atMs / 1000]]))
   return [
+    metric('check_timestamp_seconds', 'When the oldest fact of a check was observed.', times),
     metric('check_status', '1 for the status that a check of quorate check has now. A stale result is unknown.', statuses),
     metric('check_problem', 'The problem that a check reports. quorate explain CODE describes it.', problems),
   ]

@@ -25,6 +25,7 @@ describe('the metrics', () => {
         'check_status{check="machines/reachable",status="pass"} 0',
         'check_status{check="machines/reachable",status="fail"} 1',
         'check_problem{check="machines/reachable",code="Q5001",severity="error"} 1',
+        'check_timestamp_seconds{check="etcd/leader"} -5',
         'virtual_ip_holder{machine="lb-1"} 1',
         'etcd_leader{machine="cp-1"} 1',
         'lease_holder{lease="kube-scheduler",holder="cp-1"} 1',

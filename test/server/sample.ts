@@ -35,7 +35,7 @@ export const sampleSnapshot = (atMs = Date.now()): Snapshot => {
     checks: {
       ...seen,
       items: [
-        { id: 'etcd/leader', claim: 'etcd has one leader', verdict: 'True', evidence: 'cp-1' },
+        { id: 'etcd/leader', claim: 'etcd has one leader', verdict: 'True', evidence: 'cp-1', atMs: atMs - 5000 },
         { id: 'machines/reachable', claim: 'all respond', verdict: 'False', evidence: 'lb-2', code: 'Q5001', severity: 'error' },
         { id: 'nodes/cloud', claim: 'nodes are initialised', verdict: 'NotApplicable', evidence: '' },
       ],
