@@ -18,6 +18,8 @@ export interface WatchedCluster {
   balancer: BalancerKind
   /** quorate did not build it. */
   observed: boolean
+  /** The file or name as the user gave it, quoted for a shell. Absent for the built-in cluster. */
+  argument?: string
   /** The cluster in which its control plane runs as pods. */
   hostedBy?: string
 }

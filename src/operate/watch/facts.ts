@@ -34,10 +34,10 @@ export const intervalsMs: Readonly<Record<WatchedPart, number>> = {
   certificates: 10 * minute,
   'certificate-files': 10 * minute,
   entries: 10 * minute,
-  startup: 10 * minute,
   objects: 10 * minute,
   permissions: 10 * minute,
   writes: 10 * minute,
+  startup: 30 * minute,
 }
 
 /** Stale when the next two looks are missing. A look may take some seconds itself. */

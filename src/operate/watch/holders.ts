@@ -1,19 +1,11 @@
-import { pause } from '../../base/clock.js'
-import type { Machine } from '../../machine/machine.js'
 import type { WatchedVirtualIp } from '../../model/snapshot.js'
-import { ownerScript } from '../../probes/samplers/owner-script.js'
 
 /** A balancer reports a change at once, and its state this often. */
-const beatMs = { holding: 1000, idle: 2000 }
+export const beatMs = { holding: 1000, idle: 2000 }
 /** A balancer is silent if its report is this late. */
 const lateMs = 2000
-const loginMs = 20_000
-/** A session keeps its output, and its program must end on a machine that this computer no longer reaches. */
-const sessionMs = 2 * 3_600_000
-/** sshd may ban an address that fails to log in too often. */
-const retryMs = { first: 1000, most: 15_000 }
 
-const silentAfterMs = (holds: boolean): number => (holds ? beatMs.holding : beatMs.idle) + lateMs
+export const silentAfterMs = (holds: boolean): number => (holds ? beatMs.holding : beatMs.idle) + lateMs
 
 /** What the balancers report about the virtual IP. Times are milliseconds since the epoch. */
 export class Holders {
@@ -60,47 +52,5 @@ export class Holders {
     const staleAtMs = silent.length === this.balancers.length ? atMs : atMs + 15_000
     const moved = this.#movedAtMs === undefined ? {} : { movedAtMs: this.#movedAtMs }
     return { address: this.address, holders, silent, atMs, staleAtMs, ...moved }
-  }
-}
-
-/** Passes the reports of one balancer to `holders` until the signal aborts, and connects again when they stop. Calls `heard` after each. */
-export const followBalancer = async (
-  machine: Pick<Machine, 'name' | 'sh'>,
-  holders: Holders,
-  heard: () => void,
-  signal: AbortSignal,
-): Promise<void> => {
-  let waitMs = retryMs.first
-  while (!signal.aborted) {
-    const session = new AbortController()
-    const lose = (): void => {
-      if (session.signal.aborted) return
-      session.abort()
-      // A watcher that opens new connections has not lost the balancer.
-      if (signal.aborted) return
-      holders.lose(machine.name)
-      heard()
-    }
-    let timer = setTimeout(lose, loginMs)
-    const onLine = (line: string): void => {
-      const report = /^(?:([+-]) [\d. ]+|\. [\d.]+ ([01]))$/.exec(line)
-      if (!report || session.signal.aborted) return
-      const holds = report[1] === '+' || report[2] === '1'
-      waitMs = retryMs.first
-      clearTimeout(timer)
-      timer = setTimeout(lose, silentAfterMs(holds))
-      holders.report(machine.name, holds, Date.now())
-      heard()
-    }
-    signal.addEventListener('abort', lose)
-    // Whatever ends the session, the balancer is silent. The checks tell why it does not respond.
-    await machine
-      .sh(ownerScript(holders.address, beatMs.idle, beatMs.holding), { onLine, timeoutMs: sessionMs, signal: session.signal })
-      .catch(() => undefined)
-    clearTimeout(timer)
-    signal.removeEventListener('abort', lose)
-    lose()
-    await pause(waitMs, signal)
-    waitMs = Math.min(2 * waitMs, retryMs.most)
   }
 }

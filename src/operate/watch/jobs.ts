@@ -66,7 +66,7 @@ export const partJobs = async ({ session, knowledge, signal, isDoubted, learned 
   return watchedParts(session.cluster).map((part) => {
     let looks = 0
     return {
-      everyMs: () => (isDoubted(part) ? Math.min(intervalsMs[part], 2 * minuteMs) : intervalsMs[part]),
+      everyMs: () => (isDoubted(part) && intervalsMs[part] > 2 * minuteMs ? intervalsMs[part] / 5 : intervalsMs[part]),
       run: async () => {
         // Throws only if the signal has aborted.
         const sight = await look(part, looks++ === 0).catch(() => undefined)
@@ -101,16 +101,21 @@ export const recordsJob = (context: JobContext): Job =>
 
 /**
  * Compares the cluster with its file, and looks for what is set aside. A plan costs as much as minutes of watching, and hashes etcd. So it is made
- * once an hour, or every ten minutes while there is drift, and only while all machines respond and nothing changes the cluster.
+ * once an hour, or every ten minutes while there is drift, and only while machines, etcd and API servers work and nothing changes them.
  */
 export const driftJob = (context: JobContext, file: string | undefined, withDrift: boolean): Job => {
   const { session, knowledge, signal } = context
   let nextMs = 0
+  /** Drift that made a check fail may have ended with the failure. */
+  let doubted: Part[] = []
+  const isRepaired = (): boolean => doubted.length > 0 && !doubted.some(context.isDoubted)
   const compare = async (): Promise<void> => {
     const machines = knowledge.facts.machines?.last?.sight.machines ?? []
     const isQuiet = machines.length > 0 && machines.every(({ reachable }) => reachable)
-    if (!isQuiet || (await isChanging(session.cluster.name, session.state))) return
+    const isWeak = context.isDoubted('etcd') || context.isDoubted('api-servers')
+    if (!isQuiet || isWeak || (await isChanging(session.cluster.name, session.state))) return
     nextMs = performance.now() + 10 * minuteMs
+    doubted = []
     const observed = { ...emptyObserved(session.cluster.name), machines }
     knowledge.setAside = (await lookForSetAside((name) => session.fleet.machine(name), observed, signal)).items
     const found = withDrift && !knowledge.troubles.has('file') ? await findDrift(file, session.state, signal) : undefined
@@ -118,7 +123,8 @@ export const driftJob = (context: JobContext, file: string | undefined, withDrif
     if (signal.aborted || (await isChanging(session.cluster.name, session.state))) return
     knowledge.drift = found && { ...found, ...seenAt(Date.now(), hourMs) }
     if (!withDrift || found?.steps === 0) nextMs = performance.now() + hourMs
+    else doubted = watchedParts(session.cluster).filter(context.isDoubted)
   }
   const job = guarded(context, 'compare the cluster with its file', () => 10_000, compare)
-  return { ...job, run: async () => (performance.now() < nextMs ? undefined : job.run()) }
+  return { ...job, run: async () => (performance.now() < nextMs && !isRepaired() ? undefined : job.run()) }
 }

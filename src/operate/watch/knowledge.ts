@@ -54,6 +54,7 @@ export const reduce = (knowledge: Knowledge, nowMs: number): { snapshot: Snapsho
       endpoint: `${cluster.endpoint.address}:${cluster.endpoint.port}`,
       balancer: cluster.balancer,
       observed: cluster.observed !== undefined,
+      ...(knowledge.file ? { argument: knowledge.file.trim() } : {}),
       ...(cluster.hosted ? { hostedBy: cluster.hosted.host.name } : {}),
     },
     ...topologyOf(cluster, facts),

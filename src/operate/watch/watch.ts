@@ -1,12 +1,11 @@
 import { setMaxListeners } from 'node:events'
 import { pasteable } from '../../machine/process.js'
 import type { Cluster } from '../../model/cluster.js'
-import { hasLogin } from '../../model/condition.js'
 import type { Snapshot } from '../../model/snapshot.js'
-import type { Target } from '../access/place.js'
+import { type Target, targetOf } from '../access/place.js'
 import { findRunning, openReader } from '../access/target.js'
 import type { StateDir } from '../state/state.js'
-import { followBalancer } from './holders.js'
+import { followHolders } from './follow-holders.js'
 import { driftJob, type JobContext, partJobs, recordsJob, textOf } from './jobs.js'
 import { type Knowledge, knowNothing, reduce, stateOf } from './knowledge.js'
 import { runningTarget, stampOf } from './running.js'
@@ -38,7 +37,7 @@ const emit = (): void => {}
 
 /** Facts about other machines, or about another endpoint, must be forgotten. */
 const shapeOf = ({ machines, endpoint, balancer, etcd }: Cluster): string =>
-  JSON.stringify([machines.map(({ name, address, roles }) => [name, address, roles]), endpoint, balancer, etcd.external])
+  JSON.stringify([machines.map(({ name, address, roles, ssh }) => [name, address, roles, ssh]), endpoint, balancer, etcd.external])
 
 class ClusterWatcher implements Watcher {
   readonly state: StateDir
@@ -47,6 +46,8 @@ class ClusterWatcher implements Watcher {
   #knowledge: Knowledge
   #last: ReturnType<typeof reduce> & { state: string }
   #open: { schedule: Schedule; sinceMs: number; close(): Promise<void> } | undefined
+  /** Has connections of its own, so that no report is missed while the others are renewed. */
+  #unfollow: (() => Promise<void>) | undefined
   #stamp: string
   #timer: NodeJS.Timeout | undefined
   #opening: Promise<void> | undefined
@@ -77,7 +78,7 @@ class ClusterWatcher implements Watcher {
       this.options.signal.removeEventListener('abort', this.close)
       this.#listeners.clear()
       await this.#opening
-      await this.#open?.close()
+      await Promise.all([this.#open?.close(), this.#unfollow?.()])
     })()
     return this.#closing
   }
@@ -158,26 +159,21 @@ class ClusterWatcher implements Watcher {
     jobs.push(recordsJob(context))
     if (!cluster.observed) jobs.push(driftJob(context, this.file, this.options.drift !== false))
     this.#knowledge = knowledge
-    const following = this.#followHolders(context)
     const close = async (): Promise<void> => {
       stop.abort(new Error('the watcher has stopped'))
-      await following
       await session.close()
     }
     this.#open = { schedule: startSchedule(jobs, signal), sinceMs: performance.now(), close }
+    if (this.#unfollow && kept === before) return
+    const unfollow = this.#unfollow
+    this.#unfollow = knowledge.holders && followHolders(targetOf(cluster, this.state.place), knowledge.holders, () => this.#heard())
+    await unfollow?.()
   }
 
-  async #followHolders({ session: { cluster, fleet }, knowledge: { holders }, signal, learned }: JobContext): Promise<void> {
-    if (!holders) return
-    // Most reports repeat the last one, and need no new snapshot.
-    const heard = (): void => {
-      const [now, before] = [holders.at(Date.now()), this.#last.snapshot.virtualIp]
-      if (`${now?.holders}/${now?.silent}` !== `${before?.holders}/${before?.silent}`) learned(before === undefined)
-    }
-    const following = holders.balancers.map((name) =>
-      hasLogin(cluster, name) ? followBalancer(fleet.machine(name), holders, heard, signal) : holders.lose(name),
-    )
-    await Promise.all(following)
+  /** Most reports repeat the last one, and need no new snapshot. */
+  #heard(): void {
+    const [now, before] = [this.#knowledge.holders?.at(Date.now()), this.#last.snapshot.virtualIp]
+    if (`${now?.holders}/${now?.silent}` !== `${before?.holders}/${before?.silent}`) this.#update({ stirs: before !== undefined })
   }
 }
 

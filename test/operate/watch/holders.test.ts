@@ -1,7 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import type { RunOptions } from '../../../src/machine/machine.js'
 import { isCurrent } from '../../../src/model/snapshot.js'
-import { followBalancer, Holders } from '../../../src/operate/watch/holders.js'
+import { followBalancer } from '../../../src/operate/watch/follow-holders.js'
+import { Holders } from '../../../src/operate/watch/holders.js'
 
 // The fake clock does not reach node:timers/promises.
 vi.mock('../../../src/base/clock.js', async (original) => ({
@@ -56,6 +57,8 @@ describe('the session on a balancer', () => {
     const sh = (_: string, options: RunOptions = {}): Promise<never> =>
       new Promise((_resolve, reject) => {
         sessions.push({ ...options, atMs: Date.now() })
+        const deadline = setTimeout(reject, options.timeoutMs)
+        options.signal?.addEventListener('abort', () => clearTimeout(deadline))
         if (refuses) reject(new Error('refused'))
         options.signal?.addEventListener('abort', () => reject(new Error('ended')))
       })
@@ -77,6 +80,17 @@ describe('the session on a balancer', () => {
     stop.abort()
     await ended
     expect(vi.getTimerCount()).toBe(0)
+  })
+
+  it('is continued without a gap when its time is over', async () => {
+    const { holders, sessions } = follow()
+    const lose = vi.spyOn(holders, 'lose')
+    for (let second = 0; second < 7300; second += 2) {
+      sessions.at(-1)?.onLine?.('. 1.000 0')
+      await vi.advanceTimersByTimeAsync(2000)
+    }
+    expect(sessions.map(({ atMs }) => atMs)).toEqual([0, 7_200_000])
+    expect(lose).not.toHaveBeenCalled()
   })
 
   it('is tried less and less often while the login fails', async () => {
