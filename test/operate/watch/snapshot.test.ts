@@ -53,7 +53,7 @@ describe('a snapshot', () => {
   })
 
   it('has no check that holds, and no current layer, when the looks have stopped', () => {
-    const laterMs = nowMs + 3_600_000
+    const laterMs = nowMs + 7_200_000
     const { checks, layers } = snapshotOf(knowing(), laterMs)
     expect(new Set(checks?.items.map(({ verdict }) => verdict))).toEqual(new Set(['Unknown', 'NotApplicable']))
     expect([checks, ...layers].filter((part) => isCurrent(part, laterMs))).toEqual([])
