@@ -82,7 +82,7 @@ export const Drift = ({ snapshot: { drift, cluster }, clock }: Props): VNode | n
   return (
     <Card title="Cluster file" aside={<Age part={drift} clock={clock} />}>
       <p>
-        <Sign mark={same ? 'good' : 'warn'} />{' '}
+        <Sign mark={isStale(drift, clock) ? 'plain' : same ? 'good' : 'warn'} />{' '}
         {same ? 'The cluster matches its file.' : `${plural(drift.steps, 'step')} to apply, ${plural(drift.edits, 'edit')} by hand.`}
       </p>
       {drift.first.slice(0, 3).map(({ title, machine }) => (

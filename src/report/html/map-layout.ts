@@ -1,4 +1,4 @@
-import { type Box, heightOf, kinds, letterWidth, type Tile } from './map-tile.js'
+import { type Box, heightOf, kinds, letterWidth, shortName, type Tile } from './map-tile.js'
 
 export const pad = 14
 const usual = 178
@@ -37,7 +37,7 @@ const fill = (zone: PlacedZone, tiles: readonly Tile[], top: number, columns: nu
 
 /** Places zones side by side, with machines of one kind at the same height. */
 const placeBand = (band: readonly PlacedZone[], all: readonly Tile[], top: number): number => {
-  const smallWidth = 25 + letterWidth * Math.min(13, Math.max(4, ...all.filter((one) => one.small).map((one) => one.name.length)))
+  const smallWidth = 25 + letterWidth * Math.min(13, Math.max(4, ...all.filter((one) => one.small).map((one) => shortName(one).length)))
   const tiles = all.filter((one) => band.some((zone) => zone.name === one.zone))
   let y = top + 34
   for (const row of [...new Set(tiles.map(rowOf))].sort()) {

@@ -88,11 +88,16 @@ const drawChip = ({ text, tone, x, y, width, height }: Chip & Box): Markup => {
   return html`<rect x="${px(x)}" y="${px(y)}" width="${px(width)}" height="${height}" rx="5" fill="var(--${ground})"/>${sign}<text x="${px(x + width / 2 + (sign ? 7 : 0))}" y="${px(y + 13.5)}" font-size="11" text-anchor="middle" fill="var(--${ink})">${text}</text>`
 }
 
+/** The name without its domain. */
+export const shortName = ({ name }: Tile): string => name.replace(/\.[a-z].*/, '')
+
 /** Names of many machines differ at their end. */
-const smallTile = ({ name, mark, hint }: Tile, { x, y, width, height }: Box): Markup => {
+const smallTile = (tile: Tile, { x, y, width, height }: Box): Markup => {
+  const { name, mark, hint } = tile
+  const short = shortName(tile)
   const most = Math.round((width - 25) / letterWidth)
   const calm = mark === 'good' || mark === 'plain'
-  return html`<g data-machine="${name}" data-mark="${mark}"><title>${hint}</title><rect x="${px(x)}" y="${px(y)}" width="${px(width)}" height="${height}" rx="5" fill="var(--${calm ? 'card' : `${mark}-wash`})" stroke="var(--${calm ? 'line' : `${mark}-fill`})"/>${seal(x + 5, y + 5.5, mark, 11)}<text x="${px(x + 19)}" y="${px(y + 15)}" font-size="11" fill="var(--${calm ? 'soft' : mark})">${name.length > most ? `…${name.slice(1 - most)}` : name}</text></g>`
+  return html`<g data-machine="${name}" data-mark="${mark}"><title>${hint}</title><rect x="${px(x)}" y="${px(y)}" width="${px(width)}" height="${height}" rx="5" fill="var(--${calm ? 'card' : `${mark}-wash`})" stroke="var(--${calm ? 'line' : `${mark}-fill`})"/>${seal(x + 5, y + 5.5, mark, 11)}<text x="${px(x + 19)}" y="${px(y + 15)}" font-size="11" fill="var(--${calm ? 'soft' : mark})">${short.length > most ? `…${short.slice(1 - most)}` : short}</text></g>`
 }
 
 export const drawTile = (tile: Tile, box: Box): Markup => {

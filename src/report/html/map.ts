@@ -42,10 +42,11 @@ export const drawMap = ({ label, endpoint, tiles, noteOn, width }: Drawing): Mar
         html`<path d="M${px(middle)} 62V78H${px(zone.x + zone.width / 2)}V${top}" fill="none" stroke="var(--faint)" stroke-width="1.4"/>`,
     )
   const toHolders = upper
-    .flatMap((zone) => zone.tiles.filter(({ tile }) => tile.holds))
-    .map(({ box }) => {
-      const x = px(box.x + box.width / 2)
-      return html`<path d="M${px(middle)} 62V78H${x}V${px(box.y)}" fill="none" stroke="var(--${colour}-fill)" stroke-width="3.5" stroke-linejoin="round"/>`
+    .flatMap((zone) => zone.tiles.filter(({ tile }) => tile.holds).map(({ box }) => ({ zone, box })))
+    .map(({ zone, box }) => {
+      const x = box.x + box.width / 2
+      const crossesTitle = x < zone.x + pad + (zone.name.length + 5) * 8
+      return html`<path d="M${px(middle)} 62V78H${px(x)}V${px(crossesTitle ? top : box.y)}" fill="none" stroke="var(--${colour}-fill)" stroke-width="3.5" stroke-linejoin="round"/>`
     })
   const shown = width ?? Math.round(Math.max(560, Math.min(1100, total * 1.05)))
   return html`<svg class="map" width="${shown}" viewBox="${px(Math.min(-1, middle - entry / 2 - 2))} 0 ${px(Math.max(total, entry + 2) + 3)} ${px(height + 2)}" role="img" aria-label="${label}">
