@@ -2,6 +2,7 @@ import type { Role } from '../model/cluster.js'
 import type { LayerName, Snapshot, WatchedCheck } from '../model/snapshot.js'
 import { listed, plural } from '../report/format.js'
 import type { Mark } from '../report/html/marks.js'
+import { commandFor } from './remedy.js'
 import { type Clock, isStale, timeOfDay } from './time.js'
 
 export const layerWords: Record<LayerName, { title: string; one: string; role: Role }> = {
@@ -32,11 +33,11 @@ export const answerOf = (snapshot: Snapshot, clock: Clock): Answer => {
   const unknown = { mark: 'open', word: 'Unknown', headline: `The state of ${name} is not known` } as const
   if (clock.lost) {
     const reason = `quorate dashboard has not responded since ${timeOfDay(clock.nowMs)}. This page shows what was known then.`
-    return { ...unknown, word: 'Stale', reason, remedy: `If it has ended, start it again: quorate dashboard ${name}` }
+    return { ...unknown, word: 'Stale', reason, remedy: `If it has ended, start it again: ${commandFor('dashboard', cluster)}` }
   }
   const open = isStale(checks, clock) ? [] : openChecks(snapshot)
   const failed = open.filter((one) => one.verdict === 'False')
-  const remedy = failed[0]?.remedy ?? `quorate check ${name}`
+  const remedy = failed[0]?.remedy ?? commandFor('check', cluster)
   const current = layers.filter((one) => !isStale(one, clock))
   const named = (some: typeof layers): string =>
     listed(some.map((one) => `${one.serving} of ${plural(one.total, layerWords[one.layer].one)}`))

@@ -4,7 +4,8 @@ import type { ReportLink } from '../model/view.js'
 import { milliseconds, moment, plural } from '../report/format.js'
 import { Chart } from './chart.js'
 import type { Sample } from './connection.js'
-import { Age, Badge, Card, Command, Folded, Remedy, Sign } from './parts.js'
+import { Age, Badge, Card, Command, Folded, Sign } from './parts.js'
+import { commandFor } from './remedy.js'
 import { type Clock, isStale, roughly, when } from './time.js'
 
 interface Props {
@@ -90,7 +91,7 @@ export const Drift = ({ snapshot: { drift, cluster }, clock }: Props): VNode | n
           {machine ? `${machine}: ${title}` : title}
         </p>
       ))}
-      {!same && <Remedy text={`quorate plan ${cluster.name}`} />}
+      {!same && <Command text={commandFor('plan', cluster)} />}
     </Card>
   )
 }

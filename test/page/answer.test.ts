@@ -16,8 +16,8 @@ describe('the answer of the page', () => {
     ['a lost worker', sampleSnapshot({ down: ['w-1'] }), 'Needs attention', 'quorate up prod.yaml'],
     ['a lost standby', sampleSnapshot({ down: ['lb-2'] }), 'Not redundant', 'quorate up prod.yaml'],
     ['a lost quorum', sampleSnapshot({ down: ['cp-1', 'cp-2'] }), 'Failing', 'quorate up prod.yaml'],
-    ['two holders, before a check fails', changed((one) => one.virtualIp?.holders.push('lb-2')), 'Failing', 'quorate check prod'],
-    ['old data', sampleSnapshot({ ageMs: 700_000 }), 'Stale', 'quorate check prod'],
+    ['two holders, before a check fails', changed((one) => one.virtualIp?.holders.push('lb-2')), 'Failing', 'quorate check prod.yaml'],
+    ['old data', sampleSnapshot({ ageMs: 700_000 }), 'Stale', 'quorate check prod.yaml'],
     ['a layer that was never seen', changed((one) => one.layers.pop()), 'Unknown', undefined],
   ])('for %s', (_, snapshot, word, remedy) => {
     const answer = answerOf(snapshot, { nowMs: Date.now(), lost: false })

@@ -52,7 +52,7 @@ export const sampleSnapshot = ({ workers = 2, down = [], ageMs = 0 }: Wanted = {
   return {
     v: 1,
     atMs,
-    cluster: { name: 'prod', version, endpoint: '10.99.0.10:6443', balancer: 'haproxy-keepalived', observed: false },
+    cluster: { name: 'prod', argument: 'prod.yaml', version, endpoint: '10.99.0.10:6443', balancer: 'haproxy-keepalived', observed: false },
     machines: [
       ...balancers.map((name, i) => machine(name, i, 11, ['balancer'])),
       ...servers.map(
