@@ -57,8 +57,8 @@ export const outageAlerts: readonly Alert[] = [
     name: 'QuorateVirtualIpUnassigned',
     severity: 'critical',
     when: `(${holders} or max by (cluster) (${gauge.balancersNeeded}) * 0) == 0`,
-    // That machine may be the holder.
-    unless: [`on (cluster) (${gaugesMissing})`],
+    // A machine without metrics may be the holder. If it were dead, the balancers that are ready would have taken the address.
+    unless: [`on (cluster) (${gaugesMissing})`, `on (cluster) (${up('machine')} == 0 and on (cluster) ${survived('balancer')} >= 0)`],
     for: outageFor,
     summary: `No balancer of ${cluster} has the virtual IP, so clients cannot reach the API.`,
     command: `quorate check ${cluster}`,

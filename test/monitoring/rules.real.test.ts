@@ -85,6 +85,7 @@ const causes: [broken: string[], alerts: string[], survived?: number[] | undefin
   [['network'], ['ClusterUnreachable']],
   [['token'], ['MetricsMissing'], [1, 2, 1]],
   [['lb-1 machine'], ['MetricsMissing']],
+  [['lb-1 metrics'], ['MachineDown']],
   [['exporter'], ['MetricsMissing']],
   [['backup'], ['BackupFailed']],
   [['timer'], ['BackupOverdue']],

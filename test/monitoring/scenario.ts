@@ -45,7 +45,7 @@ export const seriesOf = (cluster: string, broken: Broken, shape: Shape, minutes:
   }
   const on = (machine: string, job: string) =>
     target(job, `,machine="${machine}",zone="z${machine.at(-1)}",instance="${machine}:${job}"`, (s) => {
-      return s.runs(machine, job) && !s.has('network') && !(job === 'apiserver' && s.has('token'))
+      return s.runs(machine, job) && s.runs(machine, 'metrics') && !s.has('network') && !(job === 'apiserver' && s.has('token'))
     })
 
   for (const one of shape.machines ? planes : []) {

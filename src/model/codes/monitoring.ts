@@ -17,10 +17,10 @@ this field. For them, Prometheus scrapes quorate exporter.`,
     explain: `This page belongs to alerts. While metrics are missing, other failures can go unnoticed.
 
   all jobs             the cluster is down, or the network between Prometheus and the machines is interrupted
-  quorate-apiserver    with status 401 or an unknown authority, the keys of the cluster have changed. Run
-                       quorate metrics config again, and give Prometheus the new token and certificate
-  quorate-machine      quorate apply (in a lab: quorate up) starts the service again
-  quorate-exporter     quorate exporter does not run, listens on another address, or cannot reach the cluster
+  quorate-apiserver    with status 401 or an unknown authority, the keys of the cluster have changed. Give
+                       Prometheus the token and certificate that quorate metrics config writes now
+  quorate-machine      the service quorate-metrics or quorate-metrics-collect has stopped; quorate apply starts it
+  quorate-exporter     the exporter does not run, listens on another address, or cannot reach the cluster
 
 If machines have left the cluster, run quorate metrics config again and reload Prometheus.`,
     exit: 1,
