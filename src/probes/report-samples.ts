@@ -7,12 +7,16 @@ import type { Sample, Series } from './samples.js'
 const everyMs = 2000
 /** A sample has the time when its request was due, but arrives when it has ended. No request and retry take this long. */
 const lateMs = 15_000
+/** Slow successes can still divide a younger run of failures. */
+const settledMs = 8000
 
 interface Tally {
   figures: ClientFigures
   /** Due times of the samples that were counted in the last round. */
   counted: Set<number>
-  /** Start of the outage that went on at the end of the last round. It can be older than all recent samples. */
+  /** The longest run of failures that cannot become shorter. */
+  settledLongestMs: number
+  /** Start of the outage that includes the last settled sample. It can be older than all recent samples. */
   failingSinceMs?: number | undefined
 }
 
@@ -23,7 +27,7 @@ const reported = (series: Series): Series[] => {
 }
 
 /** Adds the samples that were not counted yet, and returns them. */
-const count = (tally: Tally, series: Series): Sample[] => {
+const count = (tally: Tally, series: Series, nowMs: number): Sample[] => {
   const { figures, counted, failingSinceMs } = tally
   const samples = series.samples.filter((one) => !one.void).sort((a, b) => a.atMs - b.atMs)
   const added = samples.filter((one) => !counted.has(one.atMs))
@@ -32,11 +36,15 @@ const count = (tally: Tally, series: Series): Sample[] => {
   tally.counted = new Set(samples.map((one) => one.atMs))
   // A timeout arrives after the successes that followed it, so each round looks at all recent samples again.
   let sinceMs = failingSinceMs !== undefined && failingSinceMs < (samples[0]?.atMs ?? 0) ? failingSinceMs : undefined
+  figures.longestMs = tally.settledLongestMs
   for (const { atMs, ok } of samples) {
     sinceMs = ok ? undefined : (sinceMs ?? atMs)
     if (sinceMs !== undefined) figures.longestMs = Math.max(figures.longestMs, Math.round(atMs - sinceMs + series.intervalMs))
+    if (atMs < nowMs - settledMs) {
+      tally.settledLongestMs = figures.longestMs
+      tally.failingSinceMs = sinceMs
+    }
   }
-  tally.failingSinceMs = sinceMs
   return added
 }
 
@@ -51,9 +59,13 @@ export const reportSamples = (clients: Pick<Measurement, 'series'>, emit: Emit, 
     let recent: Sample[] = []
     for (const series of clients.series(Math.max(startMs, nowMs() - lateMs), nowMs()).flatMap(reported)) {
       const name = series.probe
-      const tally = tallies.get(name) ?? { figures: { name, requests: 0, failed: 0, longestMs: 0 }, counted: new Set() }
+      const tally = tallies.get(name) ?? {
+        figures: { name, requests: 0, failed: 0, longestMs: 0 },
+        counted: new Set(),
+        settledLongestMs: 0,
+      }
       tallies.set(name, tally)
-      const added = count(tally, series)
+      const added = count(tally, series, nowMs())
       if (name === 'new connection') recent = added
     }
     const { p95 } = percentilesOf(recent)

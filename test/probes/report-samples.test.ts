@@ -38,6 +38,11 @@ it('counts timeouts that arrive after later successes, with their real length', 
   expect(events.at(-1)).toMatchObject({ clients: [{ requests: 500, failed: 15, longestMs: 1500 }, {}] })
 })
 
+it('corrects an outage that slow successes divide', () => {
+  const events = eventsOf((atMs) => (atMs < 3000 || atMs >= 6000 ? {} : atMs % 1000 === 0 ? { tookMs: 3500 } : { ok: false }))
+  expect(events.at(-1)).toMatchObject({ clients: [{ failed: 27, longestMs: 900 }, {}] })
+})
+
 it('ignores requests of a client that stood still', () => {
   const events = eventsOf((atMs) => (atMs === 3000 ? { ok: false, void: true } : {}))
   expect(events.at(-1)).toMatchObject({ clients: [{ requests: 499, failed: 0, longestMs: 0 }, {}] })
