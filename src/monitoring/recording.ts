@@ -51,7 +51,7 @@ export const recordingRules: readonly RecordingRule[] = [
     recorded.working,
     'api-server',
     `${perMachine(up('apiserver'))} * 0 + on (cluster, machine) group_left ()`,
-    `  max by (cluster, machine) (label_replace(${recorded.backend}, "machine", "$1", "server", "(.*)"))`,
+    `  label_replace(max by (cluster, server) (${recorded.backend}), "machine", "$1", "server", "(.*)")`,
     `or ${perMachine(up('apiserver'))} * on (cluster, machine, zone) ${working('etcd')}`,
     `or ${perMachine(up('apiserver'))}`,
   ),

@@ -48,8 +48,7 @@ const raisesOnly = async (alert: string, left: object, cause: () => Promise<unkn
   const lines = () => news().map(({ status, labels }) => `${status} ${labels.alertname} ${labels.machine ?? labels.cluster}`)
   await cause()
   await expect.poll(lines, patiently).toContain(`firing ${alert}`)
-  const backends = JSON.stringify(await monitoring.query('quorate:backend_up'))
-  expect.soft(await survived(), backends).toEqual({ ...healthy, ...left })
+  expect(await survived()).toEqual({ ...healthy, ...left })
   // No other alert is on its way.
   expect(await monitoring.query('ALERTS{copy=""}')).toHaveLength(1)
   await repair(/^Next: (.*)/.exec(news()[0]?.annotations.description ?? '')?.[1] ?? '')
@@ -140,6 +139,8 @@ describe('Prometheus and Alertmanager with the files of quorate metrics config',
         .filter(({ labels }) => labels.severity === 'critical'),
     ).toEqual([])
   })
+
+  it('have evaluated each rule without an error', () => expect(monitoring.failedRules()).toEqual([]))
 
   it('are removed with the lab', async () => {
     await monitoring.stop()

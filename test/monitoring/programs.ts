@@ -64,6 +64,8 @@ export const startMonitoring = (namespace: string, dir: string, shortFor: string
         .split('\n')
         .slice(0, -1)
         .map((line) => JSON.parse(line)),
+    /** The series of a rule that fails keep their last values for five minutes. */
+    failedRules: (): string[] => read(join(dir, 'prometheus.log')).match(/Evaluating rule failed.*/g) ?? [],
     stop: () => Promise.all(children.map(endChild)),
   }
 }

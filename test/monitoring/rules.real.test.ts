@@ -172,15 +172,7 @@ describe('with the real durations', () => {
 
   it('an alert names the machine, the command and the page', () => {
     const summary = 'The machine lb-2 of prod does not answer.'
-    says(
-      'lb-2',
-      'QuorateMachineDown',
-      { machine: 'lb-2', zone: 'z2' },
-      summary,
-      'quorate status prod',
-      'Q5951',
-      'q5951-machine-unreachable',
-    )
+    says('lb-2', 'QuorateMachineDown', { machine: 'lb-2', zone: 'a' }, summary, 'quorate status prod', 'Q5951', 'q5951-machine-unreachable')
   })
 
   it('an alert lists the failed checks of its own cluster', () => {

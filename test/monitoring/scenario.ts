@@ -44,7 +44,7 @@ export const seriesOf = (cluster: string, broken: Broken, shape: Shape, minutes:
     }
   }
   const on = (machine: string, job: string) =>
-    target(job, `,machine="${machine}",zone="z${machine.at(-1)}",instance="${machine}:${job}"`, (s) => {
+    target(job, `,machine="${machine}",zone="a",instance="${machine}:${job}"`, (s) => {
       return s.runs(machine, job) && s.runs(machine, 'metrics') && !s.has('network') && !(job === 'apiserver' && s.has('token'))
     })
 
