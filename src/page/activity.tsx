@@ -62,11 +62,7 @@ const Now = ({ activity: { fault, running } }: { activity: Activity }): VNode | 
         <p>
           <b>{fault.title}</b>
           <span class="small">
-            {[
-              listed(fault.victims),
-              fault.phase,
-              fault.predictedMs !== null && `predicted outage at most ${milliseconds(fault.predictedMs)}`,
-            ]
+            {[listed(fault.victims), fault.phase, fault.predictedMs && `predicted ${milliseconds(fault.predictedMs)}`]
               .filter(Boolean)
               .join(' · ')}
           </span>
@@ -86,6 +82,7 @@ const Now = ({ activity: { fault, running } }: { activity: Activity }): VNode | 
 /** The running change or drill, or the last one. */
 export const Run = ({ activity, clock }: { activity: Activity; clock: Clock }): VNode => {
   const { verb, state, done, total, clients, requests, faults, log } = activity
+  const failed = faults.filter((one) => one.verdict === 'fail').length
   const running = state === 'running'
   const badge = running ? (
     clock.lost ? (
@@ -94,7 +91,7 @@ export const Run = ({ activity, clock }: { activity: Activity; clock: Clock }): 
       <span class="badge live">running for {roughly(clock.nowMs - Date.parse(activity.startedAt))}</span>
     )
   ) : (
-    <Badge mark={marks[state]}>
+    <Badge mark={state === 'done' && failed > 0 ? 'warn' : marks[state]}>
       {state} {when(Date.parse(activity.lastAt), clock)}
     </Badge>
   )
@@ -116,6 +113,7 @@ export const Run = ({ activity, clock }: { activity: Activity; clock: Clock }): 
       {total > 0 && (
         <p class="small">
           {done} of {plural(total, verb === 'drill' ? 'fault' : 'step')}
+          {failed > 0 && `, ${failed} failed`}
         </p>
       )}
       {running && <Now activity={activity} />}

@@ -46,7 +46,7 @@ export const answerOf = (snapshot: Snapshot, clock: Clock): Answer => {
   const silent = endpoint?.ready === false && !isStale(endpoint, clock)
   if (silent || lost.length > 0) {
     const reason =
-      lost.length > 0 ? `Serving, as seen from this computer: ${named(lost)}.` : (endpoint?.reason ?? 'The endpoint is not ready.')
+      lost.length > 0 ? `Serving, as seen from this computer: ${named(lost)}.` : `${cluster.endpoint}: ${endpoint?.reason ?? 'not ready'}.`
     return {
       mark: 'bad',
       word: 'Failing',

@@ -26,9 +26,11 @@ const proxyChips = ({ running, backends, standby }: NonNullable<WatchedMachine['
 const chipsOf = (machine: WatchedMachine, { virtualIp, leases }: Snapshot, clock: Clock): Chip[] => {
   const { name, ssh, apiServer, etcd, proxy, node } = machine
   const holds = virtualIp?.holders.includes(name) === true
+  // quorate misses the heartbeat of a balancer long before it tries SSH again.
+  const silent = virtualIp?.silent.includes(name) === true && !isStale(virtualIp, clock)
   const led = leases?.items.filter((one) => one.holder === name) ?? []
   const parts: [Seen | undefined, Chip[] | undefined][] = [
-    [ssh, ssh?.reachable === false ? [{ text: 'unreachable', tone: 'bad' }] : []],
+    [silent ? virtualIp : ssh, silent || ssh?.reachable === false ? [{ text: 'unreachable', tone: 'bad' }] : []],
     [holds ? virtualIp : undefined, [{ text: 'virtual IP', tone: 'lead' }]],
     [proxy, proxy && proxyChips(proxy, holds)],
     [apiServer, apiServer && [either(apiServer.ready, 'API ready', 'API not ready')]],
@@ -41,7 +43,11 @@ const chipsOf = (machine: WatchedMachine, { virtualIp, leases }: Snapshot, clock
     part === undefined ? [] : isStale(part, clock) ? some.map(({ text }) => ({ text, tone: 'plain' })) : some,
   )
   if (chips.some((one) => one.tone === 'plain')) return [{ text: 'stale', tone: 'open' }, ...chips]
-  if (chips.length > 0) return chips
+  if (chips.some((one) => one.tone === 'bad')) return chips
+  const ofRole = { balancer: proxy, 'control-plane': apiServer, etcd, worker: node }
+  const unseen = machine.roles.filter((role) => ofRole[role] === undefined)
+  const all = [...chips, ...unseen.map((role): Chip => ({ text: `${role} not seen`, tone: 'open' }))]
+  if (all.length > 0) return all
   return [ssh && !isStale(ssh, clock) ? { text: 'responds', tone: 'good' } : { text: 'not seen', tone: 'open' }]
 }
 

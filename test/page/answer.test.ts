@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { Snapshot } from '../../src/model/snapshot.js'
 import { answerOf } from '../../src/page/answer.js'
 import { partsOf } from '../../src/page/remedy.js'
+import { drawingOf } from '../../src/page/tiles.js'
 import { sampleSnapshot } from './views.js'
 
 const changed = (change: (snapshot: Snapshot) => unknown): Snapshot => {
@@ -23,6 +24,18 @@ describe('the answer of the page', () => {
     const answer = answerOf(snapshot, { nowMs: Date.now(), lost: false })
     expect([answer.word, answer.remedy]).toEqual([word, remedy])
   })
+})
+
+it.each([
+  ['bad', ['lb-2']],
+  ['open', []],
+])('marks a balancer whose proxy is not seen as %s, although SSH worked lately', (mark, silent) => {
+  const snapshot = changed(({ machines, virtualIp }) => {
+    delete machines[1]?.proxy
+    virtualIp?.silent.push(...silent)
+  })
+  const { tiles } = drawingOf(snapshot, { nowMs: Date.now(), lost: false })
+  expect(tiles.filter((one) => one.mark !== 'good').map((one) => [one.name, one.mark])).toEqual([['lb-2', mark]])
 })
 
 describe('the commands in a remedy', () => {
