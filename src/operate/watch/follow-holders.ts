@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events'
-import { pause } from '../../base/clock.js'
+import { type Clock, pause } from '../../base/clock.js'
 import type { Machine } from '../../machine/machine.js'
 import { hasLogin } from '../../model/condition.js'
 import { ownerScript } from '../../probes/samplers/owner-script.js'
@@ -18,6 +18,7 @@ export const followBalancer = async (
   holders: Holders,
   heard: () => void,
   signal: AbortSignal,
+  sleep: Clock['sleep'] = pause,
 ): Promise<void> => {
   let waitMs = retryMs.first
   let session = new AbortController()
@@ -60,7 +61,7 @@ export const followBalancer = async (
     // The next session continues one whose time is over.
     if (signal.aborted || performance.now() - beganMs >= sessionMs - 1000) continue
     if (!own.aborted) lose()
-    await pause(waitMs, signal)
+    await sleep(waitMs, signal)
     waitMs = Math.min(2 * waitMs, retryMs.most)
   }
 }

@@ -5,10 +5,7 @@ import { followBalancer } from '../../../src/operate/watch/follow-holders.js'
 import { Holders } from '../../../src/operate/watch/holders.js'
 
 // The fake clock does not reach node:timers/promises.
-vi.mock('../../../src/base/clock.js', async (original) => ({
-  ...(await original<object>()),
-  pause: (ms: number, signal: AbortSignal) => (signal.aborted ? undefined : new Promise((resolve) => setTimeout(resolve, ms))),
-}))
+const sleep = (ms: number): Promise<unknown> => new Promise((resolve) => setTimeout(resolve, ms))
 
 const heldByFirst = (): Holders => {
   const holders = new Holders('10.99.0.10', ['lb-1', 'lb-2'])
@@ -63,7 +60,7 @@ describe('the session on a balancer', () => {
         options.signal?.addEventListener('abort', () => reject(new Error('ended')))
       })
     const heard = vi.fn()
-    return { holders, stop, sessions, heard, ended: followBalancer({ name: 'lb-1', sh }, holders, heard, stop.signal) }
+    return { holders, stop, sessions, heard, ended: followBalancer({ name: 'lb-1', sh }, holders, heard, stop.signal, sleep) }
   }
 
   it('is ended and opened again when its reports stop', async () => {
