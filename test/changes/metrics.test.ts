@@ -48,9 +48,9 @@ const raisesOnly = async (alert: string, left: object, cause: () => Promise<unkn
   const lines = () => news().map(({ status, labels }) => `${status} ${labels.alertname} ${labels.machine ?? labels.cluster}`)
   await cause()
   await expect.poll(lines, patiently).toContain(`firing ${alert}`)
-  expect(await survived()).toEqual({ ...healthy, ...left })
+  await expect.poll(survived).toEqual({ ...healthy, ...left })
   // No other alert is on its way.
-  expect(await monitoring.query('ALERTS{copy=""}')).toHaveLength(1)
+  await expect.poll(() => monitoring.query('ALERTS{copy=""}')).toHaveLength(1)
   await repair(/^Next: (.*)/.exec(news()[0]?.annotations.description ?? '')?.[1] ?? '')
   await expect.poll(lines, patiently).toContain(`resolved ${alert}`)
   await quiet()
