@@ -75,7 +75,7 @@ export const exporterAlerts: readonly Alert[] = [
     unless: anythingDown,
     for: '6h',
     summary: `${cluster} differs from its cluster file.`,
-    command: `quorate plan ${cluster}`,
+    command: 'quorate plan FILE',
     problem: 'cluster-differs-from-file',
   },
 ]

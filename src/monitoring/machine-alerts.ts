@@ -7,7 +7,7 @@ export const lostInstanceFor = '20m'
 /** Longer than a failover, and than the restart of the only instance of a layer. */
 export const outageFor = '3m'
 
-const apply = `quorate apply ${cluster} (in a lab: quorate up ${cluster})`
+const apply = 'quorate apply FILE (in a lab: quorate up FILE)'
 const unseen = `max by (cluster) (${recorded.answers}) == 0`
 /** A worker has only its proxy, whose silence says nothing about the machine. */
 const machineDown = `${recorded.answers} == 0 and on (cluster, machine) ${up('machine')}`

@@ -84,7 +84,7 @@ describe('Prometheus and Alertmanager with the files of quorate metrics config',
       'QuorateEtcdMemberDown cp-2',
       { etcd: 0, 'api-server': 1 },
       () => ssh(path, 'cp-2', 'systemctl stop kubelet; kill -KILL $(pidof etcd)'),
-      () => ok(['up', name]),
+      () => ok(['up', path]),
     ))
 
   it('report once that the backups of all control planes fail, with the commands that end the alert', () =>
