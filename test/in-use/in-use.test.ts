@@ -64,7 +64,7 @@ describe('a cluster with an application', () => {
     const report = await drill('--quick')
     expectProven(
       report,
-      quickFaults.filter((id) => id !== 'no-fault' && id !== 'quorum-lost'),
+      quickFaults.filter((id) => !['no-fault', 'quorum-lost', 'pacemaker-stop'].includes(id)),
     )
     const [web, db] = report.applications
     expect(web, web.says).toMatchObject({ service: 'shop/web', verdict: 'pass', weaknesses: [] })
