@@ -3,24 +3,47 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { parseArgs } from 'node:util'
 import { choose } from './choose.mjs'
 import { expectedSkips } from './expected-skips.mjs'
+import { openLedger } from './ledger.mjs'
 import { endPrograms, runProgram } from './process.mjs'
 import { testFiles } from './projects.mjs'
 import { runStages } from './run-stages.mjs'
 import { sets, stages } from './stages.mjs'
+import { describeEntry, runStalest } from './stale.mjs'
 import { summary } from './summary.mjs'
 import { reports, runFiles } from './vitest.mjs'
 
 const totals = `${reports}/totals.json`
+const files = testFiles()
+const stagesOf = (words) => choose(words, { stages, sets, files })
+const inNpmTest = stagesOf(['fixed']).flatMap((stage) => stage.files)
+const ledger = openLedger(
+  process.cwd(),
+  files.filter((file) => !inNpmTest.includes(file)),
+)
+
+const minutesIn = (text, what) => {
+  const minutes = Number(text ?? Number.POSITIVE_INFINITY)
+  if (!(minutes > 0)) throw new Error(`${what} must be a number of minutes, not "${text}"`)
+  return minutes
+}
+
+const readStale = ([minutes, ...rest], { list }) => {
+  if (rest.length > 0) throw new Error('stale chooses the tests itself: scripts/test stale [MINUTES]')
+  const stale = { minutes: minutesIn(minutes, 'the word after stale'), entries: ledger.stalest() }
+  const { obstacle } = ledger.tree()
+  if (obstacle && !list) throw new Error(`no result would be recorded, because ${obstacle}. Commit, or use another worktree`)
+  return stale
+}
 
 const readCommand = () => {
-  const { values, positionals } = parseArgs({
+  const { values, positionals: words } = parseArgs({
     allowPositionals: true,
     options: { continue: { type: 'boolean' }, list: { type: 'boolean' } },
   })
-  const minutes = Number(process.env.QUORATE_TEST_MINUTES ?? Number.POSITIVE_INFINITY)
-  if (!(minutes > 0)) throw new Error('QUORATE_TEST_MINUTES must be a number of minutes')
+  const minutes = minutesIn(process.env.QUORATE_TEST_MINUTES, 'QUORATE_TEST_MINUTES')
   if (values.continue && !existsSync(totals)) throw new Error('there is no finished run to continue: leave out --continue')
-  return { ...values, minutes, chosen: choose(positionals.length > 0 ? positionals : ['fixed'], { stages, sets, files: testFiles() }) }
+  if (words[0] === 'stale') return { ...values, minutes, stale: readStale(words.slice(1), values) }
+  return { ...values, minutes, chosen: stagesOf(words.length > 0 ? words : ['fixed']) }
 }
 
 let command
@@ -31,7 +54,8 @@ try {
   process.exit(2)
 }
 if (command.list) {
-  for (const { name, machines, files } of command.chosen) console.log([name, ...(machines ? files : [])].join('\n  '))
+  for (const entry of command.stale?.entries ?? []) console.log(describeEntry(entry))
+  for (const stage of command.chosen ?? []) console.log([stage.name, ...(stage.machines ? stage.files : [])].join('\n  '))
   process.exit(0)
 }
 
@@ -48,12 +72,23 @@ const context = {
   endMs: begunMs + command.minutes * 60_000,
   say: console.log,
   expectedSkips,
+  ledger,
   runProgram,
   runFiles,
 }
-const rows = await runStages(command.chosen, context, earlier)
+let rows = earlier
+let others
+if (command.stale) {
+  const run = async (file) => {
+    rows = (await runStages(stagesOf([file]), context, rows)).flatMap((row) => row.parts ?? row)
+  }
+  const left = await runStalest(command.stale.entries, { minutes: command.stale.minutes, nowMs: Date.now, run })
+  others = left.length > 0 ? [`${left.length} of the ${command.stale.entries.length} files of the ledger`] : []
+} else {
+  rows = await runStages(command.chosen, context, earlier)
+  others = stages.filter(({ name, owns }) => owns && !rows.some((row) => row.name === name)).map(({ name }) => name)
+}
 writeFileSync(totals, JSON.stringify({ begunMs, rows }))
 
-const others = stages.filter(({ name, owns }) => owns && !rows.some((row) => row.name === name)).map(({ name }) => name)
 console.log(summary(rows, others))
 process.exitCode = rows.some((row) => row.failures.length > 0) ? 1 : 0

@@ -11,12 +11,16 @@ const inTime = (what, stage, { nowMs, endMs }, work) => {
   return outcome({ failures: [`${what}: not started, because the time of QUORATE_TEST_MINUTES ran out`] })
 }
 
-/** A shared computer can stop for a moment, which a cluster detects as a fault. So in CI, a file that failed runs once more. */
-const runOnMachines = async (stage, file, context) => {
+/** A shared computer can stop for a moment, which a cluster detects as a fault. So in CI, a file on machines that failed runs once more. */
+const runAlone = async (stage, file, context) => {
   const startedMs = context.nowMs()
+  const record = context.ledger.begin(file)
   const attempt = () => inTime(file, stage, context, (limitMs) => context.runFiles(projectOf(file), [file], limitMs))
   let result = await attempt()
-  if (context.isCi && result.failures.length > 0 && !result.isLate && context.nowMs() < context.endMs) {
+  // The ledger gets the first attempt, unless the end of the whole run has cut it short.
+  const obstacle = context.nowMs() < context.endMs ? record({ ...result, ms: context.nowMs() - startedMs }) : undefined
+  if (obstacle) context.say(`== ${file} is not recorded in the ledger: ${obstacle}`)
+  if (stage.machines && context.isCi && result.failures.length > 0 && !result.isLate && context.nowMs() < context.endMs) {
     context.say(`\n== ${file} failed, and runs a second time`)
     result = { ...(await attempt()), repeats: [{ file, failures: result.failures }] }
   }
@@ -38,8 +42,8 @@ const runStage = async (stage, rows, context) => {
       return outcome(failure ? { failures: [`${stage.name}: ${failure}`] } : { passed: 1 })
     })
   const parts = []
-  if (stage.machines) {
-    for (const file of stage.files) parts.push(await runOnMachines(stage, file, context))
+  if (stage.machines || stage.alone) {
+    for (const file of stage.files) parts.push(await runAlone(stage, file, context))
     return { ...sum(parts), parts }
   }
   for (const project of new Set(stage.files.map(projectOf))) {

@@ -18,7 +18,8 @@ const prepared = (...args) => ['node', 'scripts/runner/prepare-main.mjs', ...arg
 
 /**
  * A stage runs a `command`, which counts as one test, or the test files that it `owns`.
- * - `minutes` ends what hangs: the command, each project, or each file of a stage on `machines`. It allows for a slow computer.
+ * - The files of a stage on `machines` run one after the other. So do those of a stage with `alone`, which gives the ledger their times.
+ * - `minutes` ends what hangs: the command, each project, or each file that runs alone. It allows for a slow computer.
  * - `needs` names stages that must pass before. They take a second if their work was done earlier.
  * - A stage with `beside` runs at the same time as the next. One with `root` is skipped for other users.
  * - Other stages run even if a stage that is `optional` has not passed.
@@ -33,7 +34,7 @@ export const stages = [
   { name: 'package', owns: of('package'), minutes: 20, needs: ['tools'] },
   { name: 'bundle', command: prepared('bundle'), minutes: 60, needs: ['build'] },
   { name: 'real', owns: of('real'), minutes: 20, needs: ['tools', 'bundle'] },
-  { name: 'debian', owns: of('debian'), minutes: 30, needs: ['tools', 'bundle'] },
+  { name: 'debian', owns: of('debian'), minutes: 30, needs: ['tools', 'bundle'], alone: true },
   { name: 'in-use', owns: of('in-use'), minutes: 35, needs: ['tools', 'bundle'], machines: true },
   { name: 'lab', owns: of('lab'), minutes: 30, needs: ['tools', 'bundle'], machines: true },
   { name: 'old-bundle', command: prepared('old-bundle'), minutes: 60, needs: ['build'] },
@@ -50,7 +51,7 @@ export const stages = [
   { name: 'vm-drill', owns: of('vm-drill'), minutes: 180, needs: ['bundle', 'vm-kernel'], machines: true },
   { name: 'years', owns: of('years'), minutes: 90, needs: ['bundle'], machines: true },
   { name: 's3-server', command: prepared('s3-server'), minutes: 30 },
-  { name: 's3', owns: of('s3'), minutes: 10, needs: ['build', 's3-server'] },
+  { name: 's3', owns: of('s3'), minutes: 10, needs: ['build', 's3-server'], alone: true },
 ]
 
 /** The files of test/lab that prove most for their time. */

@@ -13,7 +13,7 @@ const [good, bad] = [outcome({ passed: 2 }), outcome({ passed: 1, failures: ['it
 /** Each run of files takes a minute, and has the next of these outcomes. */
 const run = async (stages, outcomes, more = {}, earlier = []) => {
   let nowMs = 0
-  const calls = []
+  const [calls, recorded] = [[], []]
   const context = {
     isCi: true,
     isRoot: true,
@@ -21,6 +21,7 @@ const run = async (stages, outcomes, more = {}, earlier = []) => {
     endMs: Number.POSITIVE_INFINITY,
     say: () => {},
     expectedSkips: [{ start: 'test/x.test.ts > known' }],
+    ledger: { begin: (file) => (result) => void recorded.push([file, result.failures.length, result.ms / minute]) },
     runProgram: async () => ({}),
     runFiles: async (_, [file], limitMs) => {
       calls.push([file, limitMs / minute])
@@ -30,7 +31,7 @@ const run = async (stages, outcomes, more = {}, earlier = []) => {
     ...more,
   }
   const rows = await runStages(stages, context, earlier)
-  return { ...sum(rows), rows, calls, lines: summary(rows, []).split('\n') }
+  return { ...sum(rows), rows, calls, recorded, lines: summary(rows, []).split('\n') }
 }
 
 describe('a second run', () => {
@@ -48,10 +49,26 @@ describe('a second run', () => {
 
   it.each([
     ['unit tests', unit, bad, {}],
+    ['a file without machines that runs alone', { ...unit, alone: true }, bad, {}],
     ['a file that ran out of time', lab, { ...bad, isLate: true }, {}],
     ['anything outside of CI', lab, bad, { isCi: false }],
   ])('is not given to %s', async (_, stage, first, more) => {
     expect(await run([stage], [first], more)).toMatchObject({ failures: ['it broke'], repeats: [] })
+  })
+})
+
+describe('the ledger', () => {
+  it('gets each file that runs alone, and only its first attempt', async () => {
+    const { recorded } = await run([unit, lab, { ...unit, alone: true }], [good, bad])
+    expect(recorded).toEqual([
+      [a, 1, 1],
+      [b, 0, 1],
+      ['test/x.test.ts', 0, 1],
+    ])
+  })
+
+  it('does not get a file that the end of the whole run has cut short or left out', async () => {
+    expect((await run([lab], [{ ...bad, isLate: true }], { endMs: minute })).recorded).toEqual([])
   })
 })
 
