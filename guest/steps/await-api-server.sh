@@ -1,10 +1,11 @@
 #!/bin/sh
-# Waits until the API server of a control plane is ready. Exit 1 after 60 s. Runs over SSH.
+# Waits until the API server of a control plane is ready. Exit 1 if it is not. Runs over SSH. Requires guest/faults/functions.sh and
+# guest/steps/patience.sh before it.
 #   ready    URL that responds when it is ready
 : "${ready:?}"
-n=0
-until curl -sf --max-time 2 --cacert /etc/kubernetes/pki/ca.crt "$ready" >/dev/null; do
-  n=$((n + 1))
-  [ $n -lt 120 ] || exit 1
+begin_wait
+until curl -sf --max-time 10 --cacert /etc/kubernetes/pki/ca.crt "$ready" >/dev/null; do
+  # shellcheck disable=SC2046 # a list
+  is_patient 60 $(own_pids kube-apiserver) || exit 1
   sleep 0.5
 done

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Replaces static pod manifests and files of the kubelet on a control plane, and waits until the programs are healthy with them. If one is not that
 # was healthy before, puts the previous files back. guest/steps/await-restart.sh starts it as a unit, so that it ends without quorate, and starts
-# it again after a reboot. Requires guest/faults/functions.sh before it.
+# it again after a reboot. Requires guest/faults/functions.sh and guest/steps/patience.sh before it.
 #   trial     its folder. `new` has the new files below their paths. If a program fails, `failure` gets lines "NAME VALUE"
 #   changed   paths of the files to replace, separated by spaces
 #   records   folder for their records
@@ -28,12 +28,12 @@ END
 is_changed() { case " $changed " in *" $file "*) ;; *) false ;; esac }
 has_ended() { while read -r pid at; do ! same "$pid" "$at" || return 1; done < "$1"; }
 
-process() {
-  if [ "$name" = kubelet ]; then systemctl show --property=MainPID --value kubelet.service | grep -vx 0; else own_pids "$name" | head -n 1; fi
-}
+kubelet_process() { systemctl show --property=MainPID --value kubelet.service | grep -vx 0; }
+process() { if [ "$name" = kubelet ]; then kubelet_process; else own_pids "$name" | head -n 1; fi; }
 # Like a probe of the kubelet, this sends no secret and does not verify the certificate.
 ask() { curl -q -sk --noproxy '*' --max-time 3 "$@"; }
-responds() { [ "$1" = - ] || ask -f -o /dev/null "$1"; }
+# responds URL [OPTION...]
+responds() { [ "$1" = - ] || ask -f -o /dev/null "$@"; }
 has_flags() { [ "$digest" = - ] || [ "$(sha256sum 2>/dev/null < "/proc/$1/cmdline" | cut -c1-64)" = "$digest" ]; }
 
 # Notes what runs, and what is healthy.
@@ -102,30 +102,31 @@ complaint() {
 }
 
 # await NAME: waits until a new process has the flags of its manifest and is healthy. Sets `reason` if it gives up.
+# shellcheck disable=SC2154 # is_patient sets waited and slept
 await() {
   load "$1"
-  since=$(date +%s)
-  reason="was not healthy after $limit s"
-  while waited=$(($(date +%s) - since)); [ $waited -lt "$limit" ]; do
-    pid=$(process)
+  begin_wait
+  # Until the program runs, it is the kubelet that works.
+  while pid=$(process); is_patient "$limit" "${pid:-$(kubelet_process)}"; do
     if [ -z "$pid" ]; then
       # The kubelet starts a container again at once, and then after longer and longer pauses.
       if [ -z "$is_late" ] && [ "$(logs | wc -l)" -ge 2 ] && [ -z "$(process)" ]; then reason='ends with an error'; return 1; fi
-      if [ $waited -ge 60 ] && [ -z "$(logs)" ]; then reason='did not start within 60 s'; return 1; fi
+      if [ "$slept" -ge 60 ] && [ -z "$(logs)" ]; then reason="did not start within $waited s"; return 1; fi
     elif has_flags "$pid"; then
       [ "$stays" != answered ] || [ -e taking-back ] || ! ask -o /dev/null "$url" || touch "stays/$name"
-      if responds "$url"; then
+      if responds "$url" --max-time 10; then
         [ "$stays" = - ] || [ -e taking-back ] || touch "stays/$name"
         # Programs that need this one may have ended because it was late.
-        [ $waited -lt 18 ] || is_late=yes
+        [ "$waited" -lt 18 ] || is_late=yes
         return 0
       fi
-    elif [ $waited -ge 20 ] && [ -n "$(process)" ]; then
+    elif [ "$slept" -ge 20 ] && [ -n "$(process)" ]; then
       reason="runs with other flags than ${file##*/}; another file in ${file%/*} may declare the same pod"
       return 1
     fi
     sleep 0.3
   done
+  reason="was not healthy after $waited s"
   return 1
 }
 

@@ -8,6 +8,8 @@ import { necessaryClaimsOf } from './claims.js'
 export interface WaitOptions {
   /** Give up after this long. */
   deadlineMs: number
+  /** If set, `deadlineMs` counts from the last progress, and this limits the whole wait. Progress is a result that the wait has not seen yet. */
+  longestMs?: number
   /** Called for each new result, and for new evidence of a claim that does not hold yet. */
   onChange?: (result: CheckResult) => void
   /** Base interval between checks; default 200. Facts that cost more are collected less often. */
@@ -58,6 +60,7 @@ const spacing: Readonly<Record<Part, number>> = {
 const freshMs = 1500
 
 const defaults: Required<Omit<WaitOptions, 'deadlineMs'>> = {
+  longestMs: 0,
   everyMs: 200,
   onChange: () => {},
   accepts: ({ verdict }) => verdict === 'True',
@@ -70,6 +73,8 @@ class Waiting {
   readonly #sights = new Map<Part, Sight>()
   readonly #nextAtMs = new Map<Part, number>()
   readonly #running = new Set<Part>()
+  readonly #seen = new Set<string>()
+  #progressAtMs = 0
   #wake: () => void = () => {}
   #failure: unknown
 
@@ -99,7 +104,8 @@ class Waiting {
   }
 
   async run(): Promise<boolean> {
-    const endMs = performance.now() + this.options.deadlineMs
+    const { deadlineMs, longestMs } = this.options
+    const startedMs = performance.now()
     let allHeldMs: number | undefined
     for (;;) {
       const nowMs = performance.now()
@@ -110,6 +116,7 @@ class Waiting {
       else allHeldMs ??= nowMs
       const wanted = allHeldMs === undefined ? pending.filter((one) => one.after.every((id) => this.#holds(id))) : this.#stale(allHeldMs)
       if (pending.length === 0 && wanted.length === 0) return true
+      const endMs = Math.max(startedMs + deadlineMs, Math.min(this.#progressAtMs + deadlineMs, startedMs + longestMs))
       if (nowMs >= endMs) return false
       const waitMs = this.#start(new Set(wanted.flatMap((one) => [...one.needs, ...one.uses])), nowMs)
       await this.#sleep(Math.min(waitMs, endMs - nowMs))
@@ -167,7 +174,15 @@ class Waiting {
       else if (isNeeded) this.#heldAtMs.set(claim.id, seenAtMs)
       const changed = before?.verdict !== result.verdict || (result.verdict !== 'True' && before.evidence !== result.evidence)
       if (changed) this.options.onChange(result)
+      this.#noteProgress(result, seenAtMs)
     }
+  }
+
+  /** A program that fails again and again repeats its results. Only their durations differ. */
+  #noteProgress({ id, verdict, evidence }: CheckResult, atMs: number): void {
+    const state = verdict === 'True' ? id : `${id} ${evidence.replace(/[\d.,]+ ?(ms|s|min)\b/g, '')}`
+    if (!this.#seen.has(state)) this.#progressAtMs = atMs
+    this.#seen.add(state)
   }
 
   #sleep(ms: number): Promise<void> {

@@ -3,11 +3,11 @@ import { shellQuote } from './process.js'
 
 /**
  * Returns a shell script of guest/ for `machine.sh`, with its parameters as variables at the start. The script lists its required variables
- * at the top: `: "${name:?}"`. The first line is its path, for errors. `functions` is a script whose functions it requires.
+ * at the top: `: "${name:?}"`. The first line is its path, for errors. `functions` are scripts whose functions it requires.
  */
-export const guestScript = (path: string, parameters: Readonly<Record<string, string | number>> = {}, functions?: string): string => {
+export const guestScript = (path: string, parameters: Readonly<Record<string, string | number>> = {}, ...functions: string[]): string => {
   const variables = Object.entries(parameters).map(([name, value]) => `${name}=${shellQuote(String(value))}\n`)
-  return `# guest/${path}\n${variables.join('')}${functions ? `${guestFile(functions)}\n` : ''}${guestFile(path)}`
+  return `# guest/${path}\n${variables.join('')}${[...functions, path].map((name) => guestFile(name)).join('\n')}`
 }
 
 /** Describes a script in errors: the path of a guest script, without its parameters, or the first lines of another script. */

@@ -203,7 +203,8 @@ const restart = async (ctx: StepContext, machine: string, facts: MachineFacts, s
   if (failure) throw new ProblemError(failure)
   if (promotes) {
     await promote(ctx, pick(ctx.cluster.machines, machine))
-    const script = guestScript('steps/await-api-server.sh', { ready: `${apiServerUrl(target)}/readyz` })
+    const ready = `${apiServerUrl(target)}/readyz`
+    const script = guestScript('steps/await-api-server.sh', { ready }, 'faults/functions.sh', 'steps/patience.sh')
     const { exit } = await target.sh(script, { timeoutMs: 400_000, allowFailure: true })
     if (exit !== 0) throw problemError('control-plane-not-started', { reason: 'its API server is not ready' }, { machine })
   }

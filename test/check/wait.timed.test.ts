@@ -34,7 +34,11 @@ const stopClock = () => {
   const stoppedMs = real()
   const now = vi.spyOn(performance, 'now').mockReturnValue(stoppedMs)
   onTestFinished(() => now.mockRestore())
-  return { skip: (ms: number) => void now.mockImplementation(() => real() + ms) }
+  return {
+    skip: (ms: number) => void now.mockImplementation(() => real() + ms),
+    /** Sets it forward after the current look has ended. It goes on standing still. */
+    step: (ms: number) => void setImmediate(() => now.mockReturnValue(performance.now() + ms)),
+  }
 }
 
 /** Starts a wait. `latest` has the last reported result of each claim. */
@@ -184,6 +188,34 @@ describe('waiting', () => {
     const { ok, results } = await watch({ accepts: ({ verdict, machines }) => verdict === 'True' || machines?.join() === 'w-2' })
     expect(ok).toBe(true)
     expect(results.filter((one) => one.verdict !== 'True').map((one) => one.id)).toEqual(['dns/replicas'])
+  })
+
+  it.each([
+    ['goes on beyond the deadline while new results arrive', 10 * neverMs, true],
+    ['ends at its longest time in spite of new results', neverMs, false],
+  ])('%s', async (_, longestMs, ok) => {
+    const starting = ['10.99.0.21', '10.99.0.22', '10.99.0.23']
+    world.takeDown(...starting)
+    const clock = stopClock()
+    // One API server after the other becomes ready, each after 60 % of the deadline.
+    const onChange = (): void => {
+      world.down.delete(starting.shift())
+      clock.step(0.6 * neverMs)
+    }
+    expect(await watch({ onChange, longestMs }, { only: ['control-plane/ready'] })).toMatchObject({ ok })
+  })
+
+  it('takes a result that it has seen before for no progress', async () => {
+    world.takeDown('10.99.0.21')
+    const clock = stopClock()
+    let changes = 0
+    const onChange = (): void => {
+      if (!world.down.delete('10.99.0.22')) world.takeDown('10.99.0.22')
+      changes++
+      clock.step(0.6 * neverMs)
+    }
+    const { ok } = await watch({ onChange, longestMs: 10 * neverMs }, { only: ['control-plane/ready'] })
+    expect([ok, changes]).toEqual([false, 3])
   })
 
   it('ends at the deadline with a result for every claim', async () => {

@@ -14,6 +14,8 @@ import type { StepWork } from '../../steps/step.js'
 import { currentAccess, type Session } from '../access/session.js'
 
 const deadlineMs = 240_000
+/** On loaded machines, a wait goes on while the cluster makes progress, but not longer than this. */
+const longestMs = 600_000
 /** Checks use the same processors as the starting pods. Measured: with five checks per second, pods start later than with two. */
 const everyMs = 500
 
@@ -71,7 +73,10 @@ export const claimsWork = (session: Session, { changed, hold, only, before = [] 
     const { emit } = session.ctx
     const { accepts, ...looking } = await judging(session, session.cluster)
     const onChange = (result: CheckResult): void => emit({ type: 'check.changed', result })
-    const { ok, results, ms } = await waitForClaims({ ...looking, ...(only ? { only } : {}) }, { deadlineMs, everyMs, onChange, accepts })
+    const { ok, results, ms } = await waitForClaims(
+      { ...looking, ...(only ? { only } : {}) },
+      { deadlineMs, longestMs, everyMs, onChange, accepts },
+    )
     hold(results)
     if (ok) return
     const failed = results.filter((result) => !accepts(result))
@@ -87,7 +92,7 @@ export const claimsWork = (session: Session, { changed, hold, only, before = [] 
 export const claimsAfterMaintenance = (session: Session, hold: ClaimsWorkOptions['hold'] = () => {}): StepWork =>
   claimsWork(session, { changed: () => true, hold, only: claimsWithoutVersions(session.cluster) })
 
-/** Time limit of a gate: the time that an API server needs to start. */
+/** How long a gate waits without progress: the time that an API server needs to start. */
 const gateMs = 120_000
 
 /** Waits until these claims hold. Steps that depend on the gate do not start before. */
@@ -95,12 +100,12 @@ export const gateWork = (session: Session, claims: readonly string[], cluster = 
   observe: async () => ({ state: 'todo', reason: claims.join(', ') }),
   run: async () => {
     const { accepts, ...looking } = await judging(session, cluster)
-    const { ok, results } = await waitForClaims({ ...looking, only: claims }, { deadlineMs: gateMs, everyMs, accepts })
+    const { ok, results, ms } = await waitForClaims({ ...looking, only: claims }, { deadlineMs: gateMs, longestMs, everyMs, accepts })
     const open = results.find((result) => !accepts(result))
     if (ok || !open) return
     throw problemError(
       'rollout-gate-not-met',
-      { claim: open.claim, evidence: open.evidence, seconds: gateMs / 1000 },
+      { claim: open.claim, evidence: open.evidence, seconds: Math.round(ms / 1000) },
       open.machine ? { machine: open.machine } : {},
     )
   },

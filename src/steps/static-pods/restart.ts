@@ -117,7 +117,7 @@ export const restartStaticPods = async (
   const staged = changed.flatMap(({ path, wanted }) =>
     [path, recordPath(path)].map((one): FileSpec => ({ path: `${trial}/new${one}`, content: wanted, mode: 0o600 })),
   )
-  const script = guestScript('steps/restart-static-pods.sh', parameters, 'faults/functions.sh')
+  const script = guestScript('steps/restart-static-pods.sh', parameters, 'faults/functions.sh', 'steps/patience.sh')
   await machine.write([...records, ...staged, { path: `${trial}/run`, content: script, mode: 0o600 }])
   return problemIn(await awaitRestart(machine, true), machine.name)
 }
