@@ -1,7 +1,8 @@
 // The stages of the tests in their order, and the sets that the npm scripts run.
 import { projectOf } from './projects.mjs'
 
-const upgradeFile = 'test/changes/upgrade.test.ts'
+/** They upgrade from the minor version before, which has to be compiled. */
+const upgradeFiles = ['in-use-upgrade', 'settings', 'upgrade'].map((name) => `test/changes/${name}.test.ts`)
 
 /** Debian packages that tests use on this computer. quorate installs those that it needs itself. */
 const tools = [
@@ -37,19 +38,19 @@ export const stages = [
   { name: 'debian', owns: of('debian'), minutes: 30, needs: ['tools', 'bundle'], alone: true },
   { name: 'in-use', owns: of('in-use'), minutes: 35, needs: ['tools', 'bundle'], machines: true },
   { name: 'lab', owns: of('lab'), minutes: 30, needs: ['tools', 'bundle'], machines: true },
-  { name: 'old-bundle', command: prepared('old-bundle'), minutes: 60, needs: ['build'] },
-  { name: 'upgrade', owns: (file) => file === upgradeFile, minutes: 30, needs: ['bundle', 'old-bundle'], machines: true },
   {
     name: 'changes',
-    owns: (file) => of('changes')(file) && file !== upgradeFile,
+    owns: (file) => of('changes')(file) && !upgradeFiles.includes(file),
     minutes: 40,
-    needs: ['tools', 'bundle', 'old-bundle'],
+    needs: ['tools', 'bundle'],
     machines: true,
   },
+  { name: 'old-bundle', command: prepared('old-bundle'), minutes: 60, needs: ['build'] },
+  { name: 'upgrade', owns: (file) => upgradeFiles.includes(file), minutes: 40, needs: ['tools', 'bundle', 'old-bundle'], machines: true },
   { name: 'vm-kernel', command: prepared('vm-kernel'), minutes: 60, root: true },
   { name: 'vm', owns: of('vm'), minutes: 90, needs: ['bundle', 'vm-kernel'], machines: true },
   { name: 'vm-drill', owns: of('vm-drill'), minutes: 180, needs: ['bundle', 'vm-kernel'], machines: true },
-  { name: 'years', owns: of('years'), minutes: 90, needs: ['bundle'], machines: true },
+  { name: 'years', owns: of('years'), minutes: 90, needs: ['bundle', 'old-bundle'], machines: true },
   { name: 's3-server', command: prepared('s3-server'), minutes: 30 },
   { name: 's3', owns: of('s3'), minutes: 10, needs: ['build', 's3-server'], alone: true },
 ]

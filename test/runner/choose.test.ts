@@ -22,7 +22,7 @@ describe('the sets of tests', () => {
   })
 
   it('an upgrade builds both versions first', () => {
-    expect(namesOf('upgrade')).toEqual(['build', 'bundle', 'old-bundle', 'upgrade'])
+    expect(namesOf('upgrade')).toEqual(['build', 'tools', 'bundle', 'old-bundle', 'upgrade'])
   })
 
   it('every stage comes after those that it needs', () => {
