@@ -1,6 +1,5 @@
 /** The only tests that may be skipped in continuous integration, by the start of "FILE > TEST". `.ci/run` reaches none of them. */
 export const expectedSkips = [
-  { start: 'test/changes/unpinned-versions.test.ts', reason: 'it needs folders with programs of Kubernetes in QUORATE_TEST_PROGRAMS' },
   {
     start: 'test/vm/hosts.test.ts > hosts with a kernel of their own confine pods',
     reason: 'only a run that asks for AppArmor or SELinux has such a module',

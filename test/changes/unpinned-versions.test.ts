@@ -3,16 +3,18 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { stateOf } from '../../src/operate/state/state.js'
-import { clusters, machine } from '../lab/clusters.js'
+import { kubernetesOfConda } from '../conda.js'
+import { clusters, machine, started } from '../lab/clusters.js'
 
-// Folders with the programs of versions that are not pinned, the oldest first, separated by colons. Neighbours differ by at most one minor version.
-const folders = process.env.QUORATE_TEST_PROGRAMS?.split(':') ?? []
+// To try other versions, name at least two folders with their programs, the oldest first, separated by colons. Neighbours differ by at most
+// one minor version.
+const folders = process.env.QUORATE_TEST_KUBERNETES?.split(':') ?? [await kubernetesOfConda('1.34.0'), await kubernetesOfConda('1.34.3')]
 const versions = folders.map((folder) => execFileSync(join(folder, 'kubeadm'), ['version', '-o', 'short'], { encoding: 'utf8' }).trim())
 
 const name = 't-unpinned'
-const { state, ok, run, file, upTwice, kubectl, ssh, down } = clusters(name)
+const { state, ok, run, file, upTwice, killedAt, kubectl, ssh, down } = clusters(name)
 
-describe.skipIf(folders.length === 0)('a cluster with programs from folders', () => {
+describe('a cluster with programs from folders', () => {
   const machines = [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']), machine('w-1', 31, ['worker'])]
   const path = file(name, { kubernetesVersion: versions[0], machines })
   const recordPath = stateOf(name, 'lab', state).cluster
@@ -31,7 +33,7 @@ describe.skipIf(folders.length === 0)('a cluster with programs from folders', ()
   }
 
   it('comes up, and records the digest of its programs', async () => {
-    for (const [n, folder] of folders.entries()) await ok(['bundle', 'build', versions[n], '--from', folder])
+    for (const [n, folder] of folders.entries()) await ok(['bundle', 'build', versions[n], '--from', folder, '--source', 'modules'])
     await upTwice(path)
     await expectRunning(versions[0])
     expect(recorded()).toEqual(digests(versions[0]))
@@ -45,13 +47,15 @@ describe.skipIf(folders.length === 0)('a cluster with programs from folders', ()
     expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining('Q2016')])
   })
 
-  it.each(versions.slice(1))('upgrades to %s', async (version) => {
-    await ok(['upgrade', path, '--to', version.slice(1)])
+  it.each(versions.slice(1))('upgrades to %s, also if it is killed between its machines', async (version) => {
+    const upgrade = ['upgrade', path, '--to', version.slice(1)]
+    await killedAt(upgrade, started('machines/install/w-1'))
+    await ok(upgrade)
     await expectRunning(version)
     expect(recorded()).toEqual(digests(versions[versions.indexOf(version) - 1], version))
   })
 
-  it.skipIf(versions.length < 2)('returns to the version before', async () => {
+  it('returns to the version before', async () => {
     await ok(['upgrade', path, '--back'])
     await expectRunning(versions.at(-2))
     expect(recorded()).toEqual(digests(versions.at(-2)))

@@ -9,6 +9,7 @@ const files = [...new Set([...testFiles(), 'test/in-use/any.test.ts'])].sort()
 const chosen = (...words: string[]) => choose(words, { stages, sets, files })
 const namesOf = (...words: string[]) => chosen(...words).map((stage) => stage.name)
 const filesOf = (...words: string[]) => chosen(...words).flatMap((stage) => stage.files)
+const inCi = ['fixed', ...readFileSync('.ci/run', 'utf8').match(/test\/\S+\.test\.ts/g)]
 
 describe('the sets of tests', () => {
   it('npm test has a fixed list of stages', () => {
@@ -16,7 +17,7 @@ describe('the sets of tests', () => {
   })
 
   it('test:all has all that continuous integration runs, and with test:long every file once', () => {
-    expect(filesOf('all')).toEqual(expect.arrayContaining(filesOf('fixed', 'upgrade')))
+    expect(filesOf('all')).toEqual(expect.arrayContaining(filesOf(...inCi)))
     expect(filesOf('all')).toEqual(expect.arrayContaining(filesOf('test/lab', 'test/changes')))
     expect([...filesOf('all'), ...filesOf('long')].sort()).toEqual(files)
   })
@@ -34,7 +35,7 @@ describe('the sets of tests', () => {
     for (const { start } of expectedSkips) {
       const [file, title = ''] = start.split(' > ')
       expect(readFileSync(file, 'utf8')).toContain(title.split(' ').slice(-2).join(' '))
-      expect(filesOf('fixed', 'upgrade')).not.toContain(file)
+      expect(filesOf(...inCi)).not.toContain(file)
     }
   })
 })
