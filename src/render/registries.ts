@@ -41,6 +41,7 @@ const inLab = (cluster: Cluster, servers: (URL | undefined)[], options: RenderOp
     ? [...servers.filter((url) => url && (usesProxy(cluster, options) || isOnLabNetwork(cluster, url))), new URL(labMirrorUrl(cluster))]
     : servers
 
+/** The line of the header with a login. */
 type Login = (username: string, password: SecretSource, host: string) => string
 
 /**
@@ -57,7 +58,7 @@ const serverLines = (cluster: Cluster, url: URL | undefined, table: string, logi
     ...(authorities.length > 0 && url?.protocol !== 'http:'
       ? [`ca = [${authorities.map((one) => `'${authorityPath(one)}'`).join(', ')}]`]
       : []),
-    ...(username && password ? [`[${table}header]`, `authorization = ${JSON.stringify(login(username, password, host))}`] : []),
+    ...(username && password ? [`[${table}header]`, login(username, password, host)] : []),
   ]
 }
 
@@ -75,8 +76,17 @@ const renderHosts = (cluster: Cluster, servers: readonly (URL | undefined)[], lo
   ].join('\n')}\n`
 }
 
-const basic: Login = (username, password, host) =>
-  `Basic ${Buffer.from(`${username}:${readSecret(password, `the password of ${host} in spec.registries`)}`).toString('base64')}`
+/**
+ * containerd keeps the spelling of the name. Only `Authorization` is replaced by a token, and removed for layers at external URLs. With
+ * another spelling, a request has two such headers, which nginx rejects.
+ */
+const basic: Login = (username, password, host) => {
+  const secret = readSecret(password, `the password of ${host} in spec.registries`)
+  return `Authorization = "Basic ${Buffer.from(`${username}:${secret}`).toString('base64')}"`
+}
+
+/** containerd never reads the template. Any change of its text, also of this spelling, blocks operators who lack the password. */
+const withoutPassword: Login = (username) => `authorization = ${JSON.stringify(`Basic ${username}:PASSWORD`)}`
 
 /** The files of `spec.registries`. None in a lab that can reach none of their servers. */
 export const registryFiles = (cluster: Cluster, options: RenderOptions): ManagedFile[] => {
@@ -90,7 +100,7 @@ export const registryFiles = (cluster: Cluster, options: RenderOptions): Managed
     ...(caFile ? [{ path: authorityPath(host), content: `${pemBlocks(fileText(cluster, caFile), 'CERTIFICATE').join('\n')}\n` }] : []),
     {
       path: `${registriesDir}/${folderOf(host)}/template`,
-      content: renderHosts(cluster, servers, (username) => `Basic ${username}:PASSWORD`),
+      content: renderHosts(cluster, servers, withoutPassword),
       filled: { path: `${registriesDir}/${folderOf(host)}/hosts.toml`, content: () => renderHosts(cluster, servers, basic) },
     },
   ])

@@ -26,6 +26,21 @@ require('https').createServer(tls, (q, r) => {
   r.writeHead(401, { 'www-authenticate': 'Basic realm="other"' }).end()
 }).listen(5003)`
 
+/** In front of the registry with tokens (5005) and that with passwords (5006). Port 5007 redirects blobs to a store on another host. */
+const nginx = `pid /run/nginx.pid; user root; events {}
+http {
+  access_log off; ssl_certificate /srv/tls.crt; ssl_certificate_key /srv/tls.key;
+  log_format logins '$host [$http_authorization]';
+  server { listen 5005 ssl; location / { proxy_pass https://127.0.0.1:5001; } }
+  server { listen 5006 ssl; location / { proxy_pass https://127.0.0.1:5000; } }
+  server {
+    listen 5007 ssl;
+    location / { proxy_pass https://127.0.0.1:5001; }
+    location ~ /blobs/ { return 307 https://open.test:5008$request_uri; }
+  }
+  server { listen 5008 ssl; access_log /run/store.log logins; location / { proxy_pass http://127.0.0.1:5002; } }
+}`
+
 let servers: Record<string, string> = {}
 let ca: Pick<Cluster, 'localFiles'> = {}
 beforeAll(async () => {
@@ -45,6 +60,7 @@ beforeAll(async () => {
     '/srv/5001.json': registryConfig(':5001', { token: tokens }),
     '/srv/5002.json': registryConfig(':5002', {}, { tls: {} }),
     '/srv/token.json': JSON.stringify({ header: `Basic ${Buffer.from(`${login.username}:${login.password}`).toString('base64')}`, token }),
+    '/srv/nginx.conf': nginx,
     '/srv/helpers.cjs': helpers,
     '/srv/tinyproxy.conf': 'Port 3128\nBasicAuth puller wall\nLogLevel Connect\nLogFile "/run/proxy.log"\n',
     '/etc/hosts': `127.0.0.1 localhost\n10.99.0.11 ${hosts.join(' ')}\n`,
@@ -102,6 +118,24 @@ describe.skipIf(!mayUnshare() || !bin)('containerd on a host', () => {
       expect.stringContaining('unknown authority'),
       'no login',
     ])
+  })
+
+  const startNginx = '/usr/sbin/nginx -e /run/nginx.log -c /srv/nginx.conf'
+
+  it.each([
+    ['tokens', 'token.test:5005'],
+    ['passwords', 'private.test:5006'],
+  ])('pulls from a registry with %s behind nginx, also as a mirror', async (_, host) => {
+    const registries = { [host]: own, 'any.test': { mirrors: [`https://${host}`], fallback: false } }
+    expect(await onHost({ registries }, `${startNginx}; pull ${host}/web:1; pull any.test/web:1`)).toEqual([
+      `pulled ${host}/web:1`,
+      'pulled any.test/web:1',
+    ])
+  })
+
+  it('follows a redirect to another host without the login or the token', async () => {
+    const steps = `${startNginx}; pull token.test:5007/web:1; sort -u /run/store.log`
+    expect(await onHost({ registries: { 'token.test:5007': own } }, steps)).toEqual(['pulled token.test:5007/web:1', 'open.test [-]'])
   })
 
   it('uses mirrors with their own logins, and no registry without fallback', async () => {

@@ -114,6 +114,28 @@ describe('a password for pulls', () => {
     expect(load({ proxy: { ...proxy, password: { file: 'absent' } } }).cluster).toBeDefined()
   })
 
+  it('gets the header Authorization on a machine with the earlier spelling, and blocks nobody who lacks it', async () => {
+    const host = running()
+    vi.stubEnv('PULL_PASSWORD', 'sesame')
+    await host.run({ registries })
+    const earlier = (login: string) =>
+      `# Written by quorate; changes here are overwritten.\nserver = 'https://r.test'\ncapabilities = ['pull', 'resolve']\n[header]\nauthorization = "Basic ${login}"\n`
+    await host.machine.write([
+      { path: '/etc/quorate/registries/r.test/template', content: earlier('robot:PASSWORD') },
+      { path: hostsFile, content: earlier(btoa('robot:sesame')), mode: 0o600 },
+    ])
+    vi.unstubAllEnvs()
+    expect([await host.observe({ registries }), host.warnings]).toEqual([{ state: 'done' }, ['Q4530']])
+    vi.stubEnv('PULL_PASSWORD', 'sesame')
+    const [seen, restarts] = [await host.observe({ registries }), host.restarts]
+    expect([seen.state, seen.edits]).toEqual(['todo', undefined])
+    await host.run({ registries })
+    expect([String(host.machine.files.get(hostsFile).content), host.restarts]).toEqual([
+      earlier(btoa('robot:sesame')).replace('authorization', 'Authorization'),
+      restarts,
+    ])
+  })
+
   it('is asked for before a node is added or replaced', () => {
     const { cluster } = load({ registries })
     const refusals = (running, replaced) => examinePullPasswords(cluster, running, replaced, false).map(({ data }) => data.source)
