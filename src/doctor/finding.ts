@@ -27,6 +27,8 @@ export interface Mistake {
   harm?: Harm | undefined
   /** Only outages of the API that a single failure causes, because they decide the severity. */
   outages?: readonly Outage[] | undefined
+  /** Replaces the severity that harm and outages give. */
+  severity?: Severity | undefined
   /** The corrected lines, or commands. Advice in words is a comment: `# ...`. */
   correction: readonly string[]
 }
@@ -49,7 +51,7 @@ export const longestOutageMs = ({ outages = [] }: Mistake): number =>
 
 /** An error if a program cannot start, normal use is cut off, data is open to the network, or one failure stops the API for 15 s or more. */
 export const severityOf = (mistake: Mistake): Severity =>
-  mistake.harm !== undefined || longestOutageMs(mistake) >= seriousOutageMs ? 'error' : 'warning'
+  mistake.severity ?? (mistake.harm !== undefined || longestOutageMs(mistake) >= seriousOutageMs ? 'error' : 'warning')
 
 const inSeconds = (ms: number): number => (ms < 10_000 ? Math.round(ms / 100) / 10 : Math.round(ms / 1000))
 

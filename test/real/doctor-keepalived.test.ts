@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest'
+import { closed, findingsAmong, virtualServer } from '../doctor/anonymous-files.js'
 import {
   cases,
   corrected,
@@ -32,6 +33,12 @@ describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))('doc
       expect(await check(after[0])).toEqual({ exit: 0, output: '' })
       expect(findingsOfPair(after)).toEqual([])
     }
+  })
+
+  it('keepalived accepts the check for API servers that refuse anonymous requests', async () => {
+    const [{ correction }] = findingsAmong({ 'keepalived.conf': virtualServer('TCP_CHECK {\nconnect_timeout 2\n}'), ...closed })
+    expect(correction).toContain('    status_code 200 401')
+    expect(await check(virtualServer(correction.join('\n')))).toEqual({ exit: 0, output: '' })
   })
 
   it.each([

@@ -30,6 +30,18 @@ export const behaviourOf = (text: string): ScriptBehaviour => {
   }
 }
 
+const looksAtStatus = /\bwget\b|\bcheck_http\b|http_code|\bgrep\b|\$\(|`|\s(-[a-zA-Z]{0,8}f[a-zA-Z]{0,8}|--fail[\w-]*)\s/
+const hasCredentials = /--cert|\s-E\s|authorization:/i
+
+/** The paths for which a script needs a successful HTTPS request without credentials. curl alone accepts any status. */
+export const anonymousPathsOf = (text: string): string[] =>
+  text
+    .replaceAll('\\\n', ' ')
+    .split('\n')
+    .filter((line) => !line.trimStart().startsWith('#') && looksAtStatus.test(`${line} `) && !hasCredentials.test(line))
+    .flatMap((line) => /https:\/\/[^\s/"']{1,300}(\/[\w/.-]*)?/.exec(line)?.slice(1, 2) ?? [])
+    .map((path: string | undefined) => path ?? '/')
+
 /** The file that a command line runs: `/etc/keepalived/check.sh` of `/bin/bash /etc/keepalived/check.sh 6443`. */
 export const scriptPathOf = (command: string): string | undefined =>
   command.split(/\s+/).find((word) => word !== '' && !/^-|(^|\/)(env|sh|bash|sudo)$/.test(word))

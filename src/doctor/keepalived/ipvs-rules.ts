@@ -1,5 +1,6 @@
 import { span } from '../../model/span.js'
 import { seriousOutageMs, spanText } from '../finding.js'
+import { type AnonymousRefusal, anonymousRefusalOf, confirmReadyz } from '../kubernetes/anonymous.js'
 import type { Rule, Site } from '../program.js'
 import { at, nameOfKubernetes } from './balancers.js'
 import { allOf, type Block, lastOf, numberOf } from './blocks.js'
@@ -24,15 +25,18 @@ const servicesOf = (site: Site): { service: Block; servers: Block[]; partial: bo
 
 const checkOf = ({ children }: Block): Block | undefined => children.find(({ words }) => /_(CHECK|GET)$/.test(words[0] ?? ''))
 
-const readinessCheck = [
+const quickRetry = ['connect_timeout 2', 'retry 1', 'delay_before_retry 1']
+
+const readinessCheck = (refusal: AnonymousRefusal | undefined): string[] => [
+  refusal
+    ? `# ${refusal.reason}. First confirm that \`keepalived --version\` is 2.2 or later: if it ignores the second status, these lines stop the API. They notice a server that hangs. To notice the loss of etcd too, afterwards allow anonymous requests for /readyz in the AuthenticationConfiguration of the API servers.`
+    : confirmReadyz('keepalived/no-readiness'),
   'SSL_GET {',
   '  url {',
   '    path /readyz',
-  '    status_code 200',
+  `    status_code ${refusal ? '200 401' : '200'}`,
   '  }',
-  '  connect_timeout 2',
-  '  retry 1',
-  '  delay_before_retry 1',
+  ...quickRetry.map((line) => `  ${line}`),
   '}',
 ]
 
@@ -63,12 +67,17 @@ const oneServer: Rule = {
 const noReadiness: Rule = {
   id: 'keepalived/no-readiness',
   title: 'A virtual server does not ask whether an API server is ready',
-  explanation: 'An API server that hangs or has lost etcd still accepts connections, so TCP_CHECK succeeds. /readyz fails.',
+  explanation:
+    'An API server that hangs or has lost etcd still accepts connections, so TCP_CHECK succeeds. /readyz fails. k3s, RKE2, k0s, Talos and ' +
+    'any API server with --anonymous-auth=false respond to an anonymous check with status 401. There, write `status_code 200 401`, and ' +
+    'then allow /readyz under `anonymous.conditions` of an AuthenticationConfiguration, which replaces the flag. If flags, names or ports ' +
+    'show such a cluster, TCP_CHECK is only a warning.',
   *check(site) {
     for (const { servers, partial, isTemplate } of servicesOf(site)) {
       const server = servers.find((one) => [undefined, 'TCP_CHECK', 'PING_CHECK'].includes(checkOf(one)?.words[0]))
       if (!server || partial || (servers.length < 2 && !isTemplate)) continue
       const check = checkOf(server)
+      const refusal = anonymousRefusalOf(site, { names: [server.file.text], addresses: servers.map(({ words }) => words[1] ?? '') })
       yield {
         ...at(check ?? server),
         message: check ? `${check.words[0]} succeeds for an API server that is not ready.` : 'This real_server has no check.',
@@ -77,7 +86,8 @@ const noReadiness: Rule = {
           fault,
           span: 'until repaired',
         })),
-        correction: readinessCheck,
+        severity: refusal && check?.words[0] === 'TCP_CHECK' ? 'warning' : undefined,
+        correction: readinessCheck(refusal),
       }
     }
   },
@@ -106,7 +116,7 @@ const slowServerCheck: Rule = {
         message: `An API server is checked every ${value('delay_loop', 60)} s, and ${retries + 1} attempts must fail.`,
         consequence: `If a control plane fails, its share of the new connections fails for ${spanText(outage)}.`,
         outages: [{ fault: 'control-plane-power', span: outage }],
-        correction: ['delay_loop 2', '# In each real_server:', ...readinessCheck],
+        correction: ['delay_loop 2', '# In the check of each real_server:', ...quickRetry],
       }
     }
   },

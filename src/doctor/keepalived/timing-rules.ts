@@ -5,7 +5,7 @@ import type { Rule } from '../program.js'
 import { apiBalancersOf, at, type Balancer, isDown, lineOf, takeoverTimesOf } from './balancers.js'
 import { lastOf } from './blocks.js'
 import type { Definition } from './checks.js'
-import { checksOf } from './tracking-rules.js'
+import { beforeRelyingOn, checksOf } from './tracking-rules.js'
 
 /** Detection and takeover. A stopped proxy fails each check at once, a hanging one at its time limit. */
 export const outageOf = (balancer: Balancer, check: Definition, proxy: 'stopped' | 'hanging', advertMs?: number): Span => {
@@ -45,7 +45,13 @@ const slowDetection: Rule = {
         message: `The check ${check.name} runs every ${check.intervalMs / 1000} s and must fail ${check.fall === 1 ? 'once' : `${check.fall} times`}.`,
         consequence: `${once} the proxy on ${balancer.name} stops while it holds the virtual IP, ${isDown(balancer)} for ${spanText(stopped)}${hanging ? `; if it hangs, for ${spanText(hanging)}` : ''}.`,
         outages: [{ fault: 'proxy-stop', span: stopped }, ...(hanging ? [{ fault: 'proxy-freeze', span: hanging }] : [])],
-        correction: ['interval 2', 'timeout 1', 'fall 2', 'weight 0'],
+        correction: [
+          ...(check.weight === 0 ? [] : beforeRelyingOn(site, balancer, check)),
+          'interval 2',
+          'timeout 1',
+          'fall 2',
+          'weight 0',
+        ],
       }
     }
   },

@@ -1,7 +1,9 @@
 import type { Mistake } from '../finding.js'
-import type { Rule } from '../program.js'
+import { anonymousRefusalOf } from '../kubernetes/anonymous.js'
+import type { Rule, Site } from '../program.js'
 import { apiBalancersOf, at, type Balancer, isDown, lineOf, nameOfKubernetes } from './balancers.js'
 import { allOf, lastOf } from './blocks.js'
+import { anonymousPathsOf } from './check-script.js'
 import type { Definition, Tracked } from './checks.js'
 
 const proxyPort = ({ proxies }: Balancer): number =>
@@ -25,6 +27,30 @@ const requestCheck = (balancer: Balancer, name: string): string[] => {
     '  rise 2',
     '}',
   ]
+}
+
+/**
+ * Begins a correction that lets a check release the address. A script that always fails does no harm while it is ignored or has a weight,
+ * and afterwards takes the address from all balancers.
+ */
+export const beforeRelyingOn = (site: Site, balancer: Balancer, check: Definition | undefined): string[] => {
+  const paths = anonymousPathsOf(check?.text ?? '')
+  if (!check || (paths.length === 0 && check.kind !== 'unknown')) return []
+  const servers = balancer.proxies.flatMap((proxy) => proxy.servers)
+  const target = {
+    names: [balancer.file.text, ...balancer.proxies.map(({ backend }) => backend), ...servers.map(({ name }) => name)],
+    addresses: servers.length > 0 ? servers.map(({ address }) => address) : ['localhost'],
+  }
+  const [refusal] = paths.flatMap((path) => anonymousRefusalOf(site, target, path) ?? [])
+  return refusal
+    ? [
+        `# ${refusal.reason}, and ${check.name} fails with status 401. First replace it on every balancer, or none of them keeps the virtual IP:`,
+        ...requestCheck(balancer, check.name),
+        '# Then:',
+      ]
+    : [
+        `# First confirm that the script of ${check.name} succeeds on every balancer. If it fails, as with status 401 for an anonymous request, this change removes the virtual IP.`,
+      ]
 }
 
 export const staysAfterStop = (balancer: Balancer): Pick<Mistake, 'consequence' | 'outages'> => ({
@@ -56,7 +82,7 @@ const noTracking: Rule = {
         // An address that only has to survive the loss of its machine needs no check.
         ...(unused || balancer.isKnownAsApi || nameOfKubernetes.test(balancer.file.path) ? {} : { outages: [] }),
         correction: [
-          ...(unused ? [] : ['# Before the instance:', ...requestCheck(balancer, 'proxy')]),
+          ...(unused ? beforeRelyingOn(site, balancer, unused) : ['# Before the instance:', ...requestCheck(balancer, 'proxy')]),
           '# In the instance:',
           'track_script {',
           `  ${unused?.name ?? 'proxy'}`,
@@ -88,6 +114,7 @@ const ownerPriority: Rule = {
         message: `With priority 255, keepalived ignores the check ${dropped.name}, because it has a weight.`,
         ...withoutCheck(balancer),
         correction: [
+          ...beforeRelyingOn(site, balancer, dropped),
           'priority 254',
           `# In ${dropped.name}, so that a failure releases the address whatever the other priorities are:`,
           'weight 0',
@@ -130,7 +157,8 @@ const ignoredCheck: Rule = {
     for (const balancer of apiBalancersOf(site))
       for (const tracked of balancer.instance.tracked) {
         const why = whyIgnored(balancer, tracked)
-        if (why) yield { ...at(tracked.entry), ...why, ...withoutCheck(balancer) }
+        const first = beforeRelyingOn(site, balancer, tracked.check ?? [...balancer.config.definitions.values()][0])
+        if (why) yield { ...at(tracked.entry), ...why, correction: [...first, ...why.correction], ...withoutCheck(balancer) }
         const program = tracked.check?.program ?? ''
         const found = balancer.live?.scripts[program]
         if (tracked.ignored || !tracked.check || found === undefined || (found !== null && (found.mode & 0o111) !== 0)) continue
@@ -140,7 +168,7 @@ const ignoredCheck: Rule = {
           ...at(lastOf(tracked.check.block.children, 'script') ?? tracked.entry),
           message: `${program} ${found ? 'is not executable' : 'does not exist'}, so keepalived disables the check.`,
           ...(balancer.instance.checks.length === 1 ? staysAfterStop(balancer) : withoutCheck(balancer)),
-          correction: [found ? `chmod 755 ${program}` : `# Install ${program}, and restart keepalived.`],
+          correction: [...first, found ? `chmod 755 ${program}` : `# Install ${program}, and restart keepalived.`],
         }
       }
   },

@@ -1,8 +1,8 @@
-import type { Rule } from '../program.js'
+import type { Rule, Site } from '../program.js'
 import { apiBalancersOf, at, type Balancer, otherName } from './balancers.js'
 import { lastOf } from './blocks.js'
 import { isPlaceholder } from './instance.js'
-import { checksOf, staysAfterStop } from './tracking-rules.js'
+import { beforeRelyingOn, checksOf, staysAfterStop } from './tracking-rules.js'
 
 /** A failure only changes the priority. */
 const onlyWeighs = (balancer: Balancer): boolean =>
@@ -19,13 +19,17 @@ const priorityOf = ({ instance }: Balancer, works: boolean): number =>
     (instance.priority ?? Number.NaN) + instance.checks.reduce((sum, { weight }) => sum + (weight > 0 === works ? weight : 0), 0),
   )
 
-const withoutWeight = (balancer: Balancer) => {
+const withoutWeight = (site: Site, balancer: Balancer) => {
   const [check] = checksOf(balancer)
   const entry = balancer.instance.tracked.find(({ entry }) => entry.words[1] === 'weight')?.entry
   const line = entry ?? lastOf(check?.block.children ?? [], 'weight') ?? balancer.instance.block
   return {
     ...at(line),
-    correction: ['# On every balancer. A failure then releases the address.', entry ? `${entry.words[0]} weight 0` : 'weight 0'],
+    correction: [
+      ...beforeRelyingOn(site, balancer, check),
+      '# On every balancer. A failure then releases the address.',
+      entry ? `${entry.words[0]} weight 0` : 'weight 0',
+    ],
   }
 }
 
@@ -48,7 +52,7 @@ const weightTooSmall: Rule = {
       const failed = Math.max(1, priorityOf(balancer, false))
       if (!best || !onlyWeighs(balancer) || !balancer.peers.every((peer) => failed >= priorityOf(peer, true))) continue
       yield {
-        ...withoutWeight(balancer),
+        ...withoutWeight(site, balancer),
         message: `After a failed check the priority is ${failed}, which is not below the ${priorityOf(best, true)} of ${otherName(best)}.`,
         ...staysDespiteCheck(balancer),
       }
@@ -67,7 +71,7 @@ const weightWithoutPreemption: Rule = {
       const standbys = balancer.peers.length > 0 ? balancer.peers : [balancer]
       if (!onlyWeighs(balancer) || standbys.some(({ instance }) => instance.preempts)) continue
       yield {
-        ...withoutWeight(balancer),
+        ...withoutWeight(site, balancer),
         message: 'A failed check only lowers the priority, and with nopreempt a standby does not take over for that.',
         ...staysDespiteCheck(balancer),
       }

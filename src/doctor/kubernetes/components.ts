@@ -20,6 +20,9 @@ with a typographic dash. A switch takes its value only after an equals sign.`,
   },
 }
 
+const moveChecks =
+  '# First move the health checks that use the insecure port, also those of balancers, to the TLS port. Otherwise they fail and stop the API.'
+
 const insecurePort: Rule = {
   id: 'kubernetes/insecure-port',
   title: 'The API is open to the network without a login',
@@ -37,7 +40,7 @@ opened, and since 1.24 the API server rejects the flag.`,
         consequence:
           'Anybody who reaches this port is an administrator of the cluster. A current API server does not start with this flag.',
         harm: 'exposes-data',
-        correction: ['# Remove the flags for the insecure port, and give every client a kubeconfig for port 6443.'],
+        correction: [moveChecks, '# Remove the flags for the insecure port, and give every client a kubeconfig for port 6443.'],
       }
     }
   },
@@ -90,7 +93,10 @@ const removedFlag: Rule = {
           ...placeOfSetting(setting),
           message: `${start.program} no longer has --${name}.`,
           consequence: 'With a current version of Kubernetes, it exits at its start.',
-          correction: [name === 'api-servers' ? written(start, 'kubeconfig', '/etc/kubernetes/kubelet.conf') : `# Remove --${name}.`],
+          correction: [
+            ...(name.startsWith('insecure-') && setting.value !== '0' ? [moveChecks] : []),
+            name === 'api-servers' ? written(start, 'kubeconfig', '/etc/kubernetes/kubelet.conf') : `# Remove --${name}.`,
+          ],
         }
       }
   },

@@ -10,13 +10,13 @@ import { systemdReader } from '../systemd/reader.js'
 export interface KubernetesFile {
   starts: Invocation[]
   kubeVips: Container[]
-  /** The documents of kubeadm and the kubelet, and kubeconfigs. */
+  /** The documents of kubeadm, the kubelet and the API server, and kubeconfigs. */
   documents: YamlValue[]
   syntaxError?: Setting
 }
 
 const component = /^kube(let|-apiserver|-controller-manager|-scheduler|-proxy)$/
-const kinds = 'ClusterConfiguration|InitConfiguration|JoinConfiguration|KubeletConfiguration'
+const kinds = 'ClusterConfiguration|InitConfiguration|JoinConfiguration|KubeletConfiguration|AuthenticationConfiguration'
 
 const namesComponent = ({ text }: SourceFile): boolean =>
   /kube(let|-apiserver|-controller-manager|-scheduler|-proxy|-vip)\b|hyperkube/.test(text)
@@ -69,7 +69,7 @@ const startsInKubeadm = (file: SourceFile, document: YamlValue): Invocation[] =>
 const isWanted = (document: YamlValue): boolean =>
   document.get('kind').text === 'Config'
     ? document.get('clusters').items.length > 0
-    : /^(kubeadm|kubelet\.config)\.k8s\.io\//.test(document.get('apiVersion').text ?? '')
+    : /^(kubeadm|kubelet\.config|apiserver(\.config)?)\.k8s\.io\//.test(document.get('apiVersion').text ?? '')
 
 const read = (file: SourceFile, siblings: Siblings): KubernetesFile | undefined => {
   const nothing = { starts: [], kubeVips: [], documents: [] }

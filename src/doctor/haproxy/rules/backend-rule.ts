@@ -15,8 +15,8 @@ export const certainBackends = (site: Site): { file: SourceFile; backend: ApiBac
   )
 
 /** A rule that looks at one backend for the API at a time. */
-export const backendRule = (rule: Omit<Rule, 'check'>, check: (backend: ApiBackend) => Mistake | undefined): Rule =>
-  ruleForEach('haproxy', rule, certainBackends, ({ backend }) => check(backend))
+export const backendRule = (rule: Omit<Rule, 'check'>, check: (backend: ApiBackend, site: Site) => Mistake | undefined): Rule =>
+  ruleForEach('haproxy', rule, certainBackends, ({ backend }, site) => check(backend, site))
 
 /** Gives a section a setting, such as `timeout connect 1s`. It never changes `defaults`, on which other proxies depend. */
 export const withSetting = (home: Located, section: Section, keyword: string, value: string): string[] => {

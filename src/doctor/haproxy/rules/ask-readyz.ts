@@ -1,0 +1,67 @@
+import { type AnonymousRefusal, anonymousRefusalOf, confirmReadyz } from '../../kubernetes/anonymous.js'
+import type { Site } from '../../program.js'
+import { editsOf, type Located } from '../../proxy/correction.js'
+import type { ApiBackend } from '../api-backends.js'
+import { ancestry, type Line, type Section } from '../config.js'
+import { selectsCheck } from '../health-check.js'
+import { serversOf } from '../servers.js'
+import { withoutOptions } from './backend-rule.js'
+
+/** Why the servers of a backend refuse an anonymous request for a path. A check that expects status 401 also shows it. */
+export const refusalBy = (site: Site, { section, frontends, servers, checks }: ApiBackend, path?: string): AnonymousRefusal | undefined => {
+  const names = [section, ...frontends, ...servers].map(({ name }) => name)
+  const expects401 = [...checks.values()].some((check) => /^r?status \^?401\$?$/.test(check?.expect?.words.slice(2).join(' ') ?? ''))
+  return (
+    anonymousRefusalOf(site, { names, addresses: servers.map(({ address }) => address) }, path) ??
+    (expects401 ? { reason: 'The check expects that anonymous requests are refused', isCertain: false } : undefined)
+  )
+}
+
+const certificatePath = '/etc/haproxy/readyz.pem'
+const openReadyz = 'allow anonymous requests for /readyz in the AuthenticationConfiguration of the API servers'
+
+/** `crt` is not among the corrected lines, because haproxy does not start while its file is missing. */
+const preparation = (refusal: AnonymousRefusal, offersCertificate: boolean): string[] => [
+  `# ${refusal.reason}. First confirm that \`curl -k https://SERVER:6443/readyz\` gets status 401.`,
+  offersCertificate
+    ? `# Then save a client certificate of a user without rights, and its key, as ${certificatePath}, and add \`crt ${certificatePath}\` to default-server below. Or, after this change, ${openReadyz}.`
+    : `# After this change, ${openReadyz}. Do not add crt: with ssl, all clients would get that identity.`,
+  '# Until then, the check notices a server that hangs, but not the loss of etcd. Keep 401 in the pattern, so that a refused check never stops the API.',
+]
+
+const isRequest = ({ words }: Line): boolean =>
+  (words[0] === 'option' && words[1] === 'httpchk') || (words[0] === 'http-check' && words[1] === 'send')
+
+/** Replaces the check of a section with a request for /readyz. It keeps the credentials that the check has. */
+export const askReadyz = (home: Located, section: Section, refusal: AnonymousRefusal | undefined): string[] => {
+  const edits = editsOf(home)
+  const all = (option: string): boolean => serversOf(section).every(({ options }) => options.has(option))
+  const token = ancestry(section)
+    .flatMap(({ lines }) => lines)
+    .findLast((line) => isRequest(line) && /authorization/i.test(line.words.join(' ')))
+  const tls = `default-server check check-ssl${all('ca-file') ? '' : ' verify none'}`
+  const cleanUp = [
+    ...section.lines
+      .filter((line) => (selectsCheck(line.words) || /^(http|tcp)-check$/.test(line.words[0] ?? '')) && !(token && isRequest(line)))
+      .flatMap(edits.remove),
+    ...withoutOptions(home, section, ['no-check', 'no-check-ssl', 'port', 'addr']),
+  ]
+  const ask = (expected: string, servers: string): string[] => [
+    ...edits.addAfter(section, 'option httpchk GET /readyz', `http-check expect ${expected}`, servers),
+    ...cleanUp,
+  ]
+  if (token)
+    return [
+      `# First confirm that the token in line ${token.at.line} is valid, and make that line request GET /readyz. Otherwise these lines stop the API.`,
+      ...edits.addAfter(section, tls),
+      ...cleanUp,
+    ]
+  if (all('crt'))
+    return [
+      '# First confirm that `curl -k --cert CRT https://SERVER:6443/readyz` prints ok for each server. With status 401, these lines stop the API.',
+      ...ask('status 200', tls),
+    ]
+  if (!refusal) return [confirmReadyz('haproxy/no-readiness'), ...ask('status 200', tls)]
+  const offersCertificate = !serversOf(section).some(({ options }) => options.has('ssl'))
+  return [...preparation(refusal, offersCertificate), ...ask('rstatus 200|401', tls)]
+}
