@@ -11,8 +11,8 @@ const name = 't-addons'
 const lab = clusters(name)
 const env = { PATH: `${dirname(await findHelm())}:${process.env.PATH}` }
 const machines = [machine('cp-1', 21, ['control-plane', 'etcd', 'worker', 'balancer'])]
-const file = (addons) =>
-  lab.file(name, { machines, network: { plugin: 'none' }, addons: { localStorage: true, metricsServer: true, ...addons } })
+const file = (addons, hosts = machines) =>
+  lab.file(name, { machines: hosts, network: { plugin: 'none' }, addons: { localStorage: true, metricsServer: true, ...addons } })
 
 /** A network plugin for one node. The image of local-path-provisioner has a shell. */
 const writeChart = () => {
@@ -21,6 +21,7 @@ const writeChart = () => {
   const labels = { app: 'network' }
   const spec = {
     hostNetwork: true,
+    nodeSelector: { 'kubernetes.io/hostname': '{{ .Values.node }}' },
     tolerations: [{ operator: 'Exists' }],
     initContainers: [
       {
@@ -44,7 +45,7 @@ const writeChart = () => {
     ),
   )
 }
-const charts = [{ name: 'network', namespace: 'kube-system', path: 'network' }]
+const charts = [{ name: 'network', namespace: 'kube-system', path: 'network', values: { node: 'cp-1' } }]
 
 describe('a cluster whose network plugin is a chart', () => {
   it('comes up', async () => {
@@ -69,5 +70,15 @@ describe('a cluster whose network plugin is a chart', () => {
     const checks = JSON.parse((await lab.run(['check', path, '-o', 'json'])).out)
     expect(checks.filter(({ verdict }) => verdict !== 'True').map(({ id }) => id)).toEqual(['cluster/addons'])
     expect((await lab.ok(['certs', 'renew', path])).err).toContain('Q4541')
+  })
+
+  it('is restored on another machine, where the chart needs other values, and the next command applies them', async () => {
+    const backup = JSON.parse((await lab.ok(['backup', 'create', name, '--to', lab.cwd, '-o', 'json'])).out)
+    await lab.down(name)
+    const moved = file({ charts: [{ ...charts[0], values: { node: 'cp-2' } }] }, [machine('cp-2', 22, machines[0].roles)])
+    const { exit, err } = await lab.run(['restore', join(lab.cwd, backup.name), moved, '--yes', name], { env })
+    expect([exit, err]).toEqual([4, expect.stringMatching(/differ from the files.*Release kube-system\/network differs.*quorate up/s)])
+    await lab.ok(['up', moved], { env })
+    await lab.settled(moved)
   })
 })

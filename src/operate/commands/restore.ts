@@ -15,6 +15,7 @@ import type { ApplyOptions } from '../options.js'
 import { outcomeOfApply } from '../reconcile/applying.js'
 import { examineSavedEncryption, takeSavedKeys } from '../reconcile/encryption/restore.js'
 import { runExaminations } from '../reconcile/examinations.js'
+import { warnOfOtherAddons } from '../reconcile/kept-addons.js'
 import { type ApplyResult, reconcile } from '../reconcile/reconcile.js'
 import { takeSecretFiles } from '../reconcile/restored-files.js'
 import { silentHosts } from '../reconcile/silent-hosts.js'
@@ -34,8 +35,14 @@ export const raiseFor = ({ manifest: { etcd }, present }: Pick<OpenBackup, 'mani
 /**
  * Creates the cluster with the data of the backup, on empty machines or in place of the running cluster. `confirmed` is the name that the
  * user typed. Nothing stops before all machines have the data. After an interruption, run it again. If all machines had stopped, `apply` continues too.
+ * The add-ons stay as in the backup. `isTrial`: the cluster is deleted afterwards, so they are not compared with the files.
  */
-export const restore = async (backup: OpenBackup, confirmed: string | undefined, options: ApplyOptions): Promise<ApplyResult> => {
+export const restore = async (
+  backup: OpenBackup,
+  confirmed: string | undefined,
+  options: ApplyOptions,
+  { isTrial = false }: { isTrial?: boolean } = {},
+): Promise<ApplyResult> => {
   const { target, manifest, contents } = backup
   const id = new Date().toISOString().slice(0, 19).replace(/[-:]/g, '')
   const run = async (context: Context<ApplyOptions>): Promise<ApplyResult> => {
@@ -51,9 +58,11 @@ export const restore = async (backup: OpenBackup, confirmed: string | undefined,
     await takeSavedKeys(context, contents)
     const result = await reconcile(context, {
       beginsAgain: true,
+      keepsAddons: true,
       absent,
       restore: { stages: [...restoreStages, ...followStages], work: { ...restoreWork(data, reached), ...followWork(reached, absent) } },
     })
+    if (!isTrial) await warnOfOtherAddons(context)
     for (const name of absent) {
       const text = 'was left out, because it does not respond. When it runs again, reboot it and run quorate apply'
       options.emit({ type: 'note', level: 'warning', text, machine: name })

@@ -24,13 +24,16 @@ export const withAddons = async (session: Session, tree: Tree): Promise<Tree> =>
   return { ...tree, stages, mayFail: addonStage.phases.map(({ id }) => id) }
 }
 
+/** Makes the next change look for add-ons in the cluster, even if no file on this computer names any. */
+export const expectAddons = (session: Session): Promise<void> => replaceFile(unfinishedPath(session), '')
+
 /** Call this before the file is recorded as applied. */
 export const noteAddons = async (session: Session, { ok, results }: RunOutcome): Promise<void> => {
   if (ok && results.some(({ step }) => step.startsWith('addons/'))) await rm(unfinishedPath(session), { force: true })
-  else if (await hasAddons(session)) await replaceFile(unfinishedPath(session), '')
+  else if (await hasAddons(session)) await expectAddons(session)
 }
 
-/** Throws the problems of add-ons if the command is about them. A repair, an upgrade or a restore only warns. */
+/** Throws the problems of add-ons if the command is about them. A repair or an upgrade only warns. */
 export const reportAddons = ({ ctx }: Session, { results }: RunOutcome, isRequired: boolean): void => {
   const problems = results.flatMap(({ problem, more = [] }) => (problem ? [problem, ...more] : []))
   if (isRequired && problems.length > 0) throw new AggregateError(problems.map((problem) => new ProblemError(problem)))

@@ -21,9 +21,10 @@ import { type ClaimsWorkOptions, claimsWork, firstAnswer, observing } from '../c
 import { planTree, runTree, type Tree } from '../change/engine.js'
 import { possibleFiles, readVersionRecord, recordApplied, recordIntended } from '../state/applied.js'
 import { isOlder, versionBefore } from '../state/version-record.js'
-import { noteAddons, reportAddons, withAddons } from './addons.js'
+import { expectAddons, noteAddons, reportAddons, withAddons } from './addons.js'
 import { type Former, leaveFirst } from './former-machines.js'
 import { hardeningTree } from './hardening.js'
+import { keepingAddons } from './kept-addons.js'
 import { endTakeover, takeoverTree, withAdopted } from './takeover/tree.js'
 
 export interface LabPart {
@@ -55,6 +56,8 @@ export interface BuildOptions {
   kubernetesDigest?: string | undefined
   /** An add-on that fails is an error, not only a warning. */
   requiresAddons?: boolean
+  /** The add-ons stay as the data of etcd has them, whatever the files say. */
+  keepsAddons?: boolean | undefined
   /** Whether to measure the outage for clients. */
   measure?: boolean | undefined
   /** Called immediately before the first step. */
@@ -141,6 +144,8 @@ const without = (absent: readonly string[], tree: Tree): Tree => ({
   })),
 })
 
+const isVerified = ({ step, problem }: RunOutcome['results'][number]): boolean => step === 'claims/hold' && !problem
+
 const withoutClaims = (tree: Tree): Tree => ({ ...tree, stages: tree.stages.filter(({ id }) => id !== 'claims') })
 
 /** Which etcd members leave after an earlier part of a change. Its new members cannot be asked yet. */
@@ -176,7 +181,7 @@ export const buildCluster = async (
   opened: Session,
   labPart: LabPart | undefined,
   changed: () => boolean,
-  { absent = [], restore, former, goal, kubernetesDigest, onAccepted, requiresAddons = false }: BuildOptions = {},
+  { absent = [], restore, former, goal, kubernetesDigest, onAccepted, keepsAddons, requiresAddons = false }: BuildOptions = {},
 ): Promise<Built> => {
   const session = await withAdopted(opened)
   let checks: CheckResult[] = []
@@ -184,20 +189,21 @@ export const buildCluster = async (
     checks = results
   }
   const building = await buildingTree(session, labPart, { changed, hold }, restore)
-  // Neither the next part of a change nor a recovery may wait for an add-on.
-  const whole = goal || absent.length > 0 ? building : await withAddons(session, building)
+  // The next part of a change must not wait for an add-on.
+  const whole = keepsAddons ? keepingAddons(session.cluster, building) : goal ? building : await withAddons(session, building)
   const tree = await possible(session, absent.length > 0 ? withoutClaims(without(absent, whole)) : whole, restore)
   await onAccepted?.()
   // Certificates are created while the machines boot, because the processor is idle then.
   for (const { name } of withoutMachines(session.cluster, session.excused?.workers ?? []).machines)
     session.ctx.desired(name).catch(() => undefined)
   const recorded = { ...session, kubernetesDigest, ...(goal ? { goal } : {}) }
+  if (keepsAddons) await expectAddons(session)
   await recordIntended(recorded)
   const outcome = await runTree(session, leaveFirst(session, former, tree))
   if (absent.length > 0) checks = await confirmCluster(await observing(session))
   await noteAddons(session, outcome)
   await recordApplied(recorded)
-  if (absent.length === 0) await endTakeover(session)
+  if (outcome.results.some(isVerified)) await endTakeover(session)
   const kubeconfigPath = await writeKubeconfig(session, await labPart?.lab.relayPort())
   reportAddons(session, outcome, requiresAddons)
   return { outcome, checks, kubeconfigPath }

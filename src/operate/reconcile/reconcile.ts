@@ -128,7 +128,7 @@ const lacksPrograms = async ({ cluster, ctx, excused }: Session): Promise<boolea
 /** Makes the cluster match the target. If the keys of Secrets change, each of their phases is applied in turn. */
 export const reconcile = async (context: Context<ApplyOptions>, intent: BuildOptions): Promise<ApplyResult> => {
   const { target, options } = context
-  const { absent = [], goal, measure } = intent
+  const { absent = [], goal, measure, keepsAddons } = intent
   const applyAs = (cluster: Cluster, build: BuildOptions): Promise<ApplyResult> =>
     cluster === target.cluster
       ? reconcileOnce(context, build)
@@ -145,7 +145,7 @@ export const reconcile = async (context: Context<ApplyOptions>, intent: BuildOpt
   if (goal || controlPlanes(target.cluster).some(({ name }) => absent.includes(name))) return result
   for (let next = await nextPhase(target, rewrite); next; next = await nextPhase(target, rewrite)) {
     options.emit({ type: 'note', level: 'info', text: next.aim })
-    result = together(result, await applyAs(next.cluster, { absent, measure }))
+    result = together(result, await applyAs(next.cluster, { absent, measure, keepsAddons }))
   }
   return result
 }
