@@ -19,7 +19,7 @@ const setUpBalancer = async (on: Hosts, name: string): Promise<void> => {
 
 const setUpNode = async (on: Hosts, name: string): Promise<void> => {
   await put(on, name, {
-    '/etc/containerd/config.toml': ownersFile('containerd.toml'),
+    '/etc/containerd/config.toml': ownersFile('containerd.toml').replace('TAG', on.release.tags.pause),
     '/etc/default/kubelet': 'KUBELET_EXTRA_ARGS=\n',
     '/etc/sysctl.d/k8s.conf': 'net.ipv4.ip_forward = 1\n',
     ...(name.startsWith('cp-') ? { '/etc/kubernetes/audit-policy.yaml': ownersFile('audit-policy.yaml') } : {}),
@@ -57,9 +57,12 @@ export const buildWithKubeadm = async (on: Hosts): Promise<void> => {
   await on.boot()
   const nodes = on.hosts.filter(({ kind }) => kind === 'node').map(({ name }) => name)
   await Promise.all(nodes.map((name) => setUpNode(on, name)))
-  const isSingle = on.shape === 'single'
+  const isSingle = on.shape !== 'three'
+  const { version, settings } = on.release
   await put(on, 'cp-1', {
-    '/root/kubeadm.yaml': ownersFile('kubeadm.yaml').replace(/^controlPlaneEndpoint.*\n/m, isSingle ? '' : '$&'),
+    '/root/kubeadm.yaml': ownersFile('kubeadm.yaml')
+      .replace('VERSION', [version, ...settings].join('\n'))
+      .replace(/^controlPlaneEndpoint.*\n/m, isSingle ? '' : '$&'),
     '/root/network.yaml': ownersFile('network.yaml'),
     '/root/shop.yaml': ownersFile('shop.yaml'),
   })

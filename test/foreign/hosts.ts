@@ -6,6 +6,7 @@ import { inNamespace } from '../../src/lab/network.js'
 import type { MachineSpec, Role } from '../../src/model/cluster.js'
 import { machinesOnly } from '../lab/support.js'
 import { machineImages } from './programs.js'
+import type { Release } from './releases.js'
 
 export const virtualIp = '10.99.0.10'
 
@@ -23,15 +24,16 @@ const controlPlane = (n: number, kind: Host['kind'] = 'node'): Host => host(`cp-
 const balancer = (n: number): Host => host(`lb-${n}`, 10 + n, 'balancer', 'balancer')
 const worker = host('w-1', 31, 'node', 'worker')
 
-/** `single` has no balancer and no endpoint. Its spare hosts are not in the cluster. */
+/** `single` and `pair` have no balancer and no endpoint. Spare hosts are not in the cluster. */
 export const shapes = {
   three: [balancer(1), balancer(2), controlPlane(1), controlPlane(2), controlPlane(3), worker],
   single: [controlPlane(1), controlPlane(2, 'spare'), controlPlane(3, 'spare'), worker],
+  pair: [controlPlane(1), worker],
 }
 export type Shape = keyof typeof shapes
 
 /** Lab machines that stand for somebody's hosts. Nothing runs before `boot`. */
-export const openHosts = (shape: Shape, name: string, stateRoot: string) => {
+export const openHosts = (shape: Shape, release: Release, name: string, stateRoot: string) => {
   const hosts = shapes[shape]
   const lab = openLab({ ...machinesOnly(name, 0, '10.99.0.0/24'), machines: hosts }, stateRoot)
   const [sshConfig, names] = [join(lab.paths.dir, 'ssh_config'), join(lab.paths.dir, 'hosts')]
@@ -40,7 +42,7 @@ export const openHosts = (shape: Shape, name: string, stateRoot: string) => {
     (await lab.fleet.machine(machine).sh(`set -e\n${script}`, { timeoutMs: 300_000 })).stdout
 
   const boot = async (): Promise<void> => {
-    const images = await machineImages()
+    const images = await machineImages(release)
     await lab.prepare(undefined, { pulls: false })
     const aliases = hosts.map((one) => `Host ${one.name}\n  HostKeyAlias ${one.address}\n`).join('')
     const login = `User root\n  IdentityFile ${lab.paths.identity}\n  UserKnownHostsFile ${lab.paths.knownHosts}`
@@ -59,6 +61,7 @@ export const openHosts = (shape: Shape, name: string, stateRoot: string) => {
   const mounts = 'mount --bind "$1" /etc/ssh/ssh_config && mount --bind "$2" /etc/hosts && shift 2 && exec "$@"'
   return {
     shape,
+    release,
     hosts,
     lab,
     boot,

@@ -5,16 +5,16 @@ import type { Event } from '../../src/model/event.js'
 import { type Ended, quorate, type RunOptions } from '../lab/quorate.js'
 import { labState } from '../lab/support.js'
 import { openHosts, type Shape } from './hosts.js'
-import { kubernetesPrograms, version } from './programs.js'
+import { bundled, type Release, unpinned } from './releases.js'
 import { startCluster } from './saved.js'
 
 export const patience = { timeout: 180_000, interval: 1000 }
 
 /** A cluster that kubeadm built, and the computer of its owner, for a test file. Call `start` first. It is removed at the end of the file. */
-export const ownersCluster = (shape: Shape, labName: string) => {
+export const ownersCluster = (shape: Shape, labName: string, release: Release = unpinned) => {
   const { root, clean } = labState(labName)
   const cwd = mkdtempSync(join(root, 'owner-'))
-  const on = openHosts(shape, labName, root)
+  const on = openHosts(shape, release, labName, root)
   afterAll(async () => {
     await on.lab.fleet.close()
     await clean()
@@ -73,7 +73,7 @@ export const ownersCluster = (shape: Shape, labName: string) => {
   }
 
   const start = async (): Promise<void> => {
-    await ends(0, ['bundle', 'build', `v${version}`, '--from', await kubernetesPrograms()], { prefix: [] })
+    if (release !== bundled) await ends(0, ['bundle', 'build', release.version, '--from', await release.programs()], { prefix: [] })
     await startCluster(on)
     before = await lasting()
     await vi.waitFor(expectUndisturbed, patience)

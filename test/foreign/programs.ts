@@ -9,31 +9,18 @@ import { libraryClosure } from '../../src/bundle/libraries.js'
 import { type ImageSpec, writeImage } from '../../src/bundle/oci-image.js'
 import { defaults } from '../../src/config/defaults.js'
 import type { LabImage } from '../../src/lab/image.js'
-import { runProcess } from '../../src/machine/process.js'
 import { packageFile } from '../../src/package.js'
 import { testCache } from '../in-use/images.js'
-
-export const version = '1.34.3'
+import type { Release } from './releases.js'
 
 /** Text of a file in files/. */
 export const ownersFile = (name: string): string => readFileSync(packageFile(`test/foreign/files/${name}`), 'utf8')
 
-/** Folder with conda-forge's build of Kubernetes. The first call on a computer installs it into the cache, with micromamba. */
-export const kubernetesPrograms = async (): Promise<string> => {
-  const dir = await testCache.produce(`kubernetes-${version}-${process.arch}`, async (out) => {
-    const packages = ['client', 'node', 'server'].map((part) => `kubernetes-${part}=${version}`)
-    await runProcess(['micromamba', 'create', '-y', '-q', '-p', join(out, 'env'), '-c', 'conda-forge', ...packages], {
-      timeoutMs: 1_200_000,
-    })
-  })
-  return join(dir, 'env/bin')
-}
-
 /**
- * The images under the names that kubeadm expects. etcd and CoreDNS are those of the bundle, so they are newer than their tags say. Like the
+ * The images under the names that kubeadm expects. etcd and CoreDNS are those of the bundle, so they can be newer than their tags say. Like the
  * official image, that of kube-proxy has iptables and nft.
  */
-const imagesOf = async (kubernetes: string, { binaries }: Bundle, rootfs: string): Promise<ImageSpec[]> => {
+const imagesOf = async ({ version, tags }: Release, kubernetes: string, { binaries }: Bundle, rootfs: string): Promise<ImageSpec[]> => {
   const file = (path: string, source = binaries[basename(path)] ?? '') => ({ path, source, mode: 0o755 })
   const program = (name: string) => file(`/usr/local/bin/${name}`, join(kubernetes, name))
   const debian = async (...paths: string[]) => {
@@ -52,16 +39,16 @@ const imagesOf = async (kubernetes: string, { binaries }: Bundle, rootfs: string
   const tools = [multi, '/usr/sbin/nft', '/usr/sbin/conntrack', '/etc/protocols', '/etc/services', `${libraries}/libm.so.6`]
   return [
     ...['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'].map((name) => ({
-      reference: `registry.k8s.io/${name}:v${version}`,
+      reference: `registry.k8s.io/${name}:${version}`,
       files: [program(name), ...loader],
     })),
     {
-      reference: `registry.k8s.io/kube-proxy:v${version}`,
+      reference: `registry.k8s.io/kube-proxy:${version}`,
       files: [program('kube-proxy'), ...iptables, ...(await debian(...tools, ...extensions))],
     },
-    { reference: 'registry.k8s.io/etcd:3.6.5-0', files: ['etcd', 'etcdctl', 'etcdutl'].map((name) => file(`/usr/local/bin/${name}`)) },
-    { reference: 'registry.k8s.io/coredns/coredns:v1.12.1', files: [file('/coredns')], entrypoint: ['/coredns'] },
-    { reference: 'registry.k8s.io/pause:3.10.1', files: [file('/pause')], entrypoint: ['/pause'], user: '65535:65535' },
+    { reference: `registry.k8s.io/etcd:${tags.etcd}`, files: ['etcd', 'etcdctl', 'etcdutl'].map((name) => file(`/usr/local/bin/${name}`)) },
+    { reference: `registry.k8s.io/coredns/coredns:${tags.coredns}`, files: [file('/coredns')], entrypoint: ['/coredns'] },
+    { reference: `registry.k8s.io/pause:${tags.pause}`, files: [file('/pause')], entrypoint: ['/pause'], user: '65535:65535' },
     {
       reference: 'registry.example/podnet:1.0',
       files: [program('kubectl'), ...(await debian('/bin/sh', '/bin/ip', '/bin/mv', '/bin/sleep'))],
@@ -90,12 +77,12 @@ const installPackages = async (layer: string, kubernetes: string, { binaries }: 
  * What machines boot from: a `node` has the packages, the others have Debian alone. No machine can pull, so a `node` and a `spare` one have
  * all images in /var/lib/containerd, also that of a drill's probe.
  */
-export const machineImages = async (): Promise<Record<'node' | 'spare' | 'balancer', LabImage>> => {
+export const machineImages = async (release: Release): Promise<Record<'node' | 'spare' | 'balancer', LabImage>> => {
   const bundle = await ensureBundle({ kubernetesVersion: defaults.kubernetesVersion, source: 'auto', emit: () => undefined })
   const { rootfs = '', binaries } = bundle
-  const kubernetes = await kubernetesPrograms()
+  const kubernetes = await release.programs()
   const recipe = ['../programs.ts', 'kubelet.service', 'containerd.service', '10-kubeadm.conf'].map(ownersFile)
-  const dir = await testCache.produce(`kubeadm-${keyOf(recipe, rootfs, binaries)}`, async (out) => {
+  const dir = await testCache.produce(`kubeadm-${keyOf(recipe, release.version, release.tags, rootfs, binaries)}`, async (out) => {
     await mkdir(join(out, 'empty'))
     await installPackages(join(out, 'layer'), kubernetes, bundle)
     const { signal } = new AbortController()
@@ -105,7 +92,7 @@ export const machineImages = async (): Promise<Record<'node' | 'spare' | 'balanc
       (name) => binaries[name] ?? '',
       signal,
       async (add) => {
-        for (const image of await imagesOf(kubernetes, bundle, rootfs)) {
+        for (const image of await imagesOf(release, kubernetes, bundle, rootfs)) {
           await writeImage(archive, image)
           await add(archive, signal)
         }

@@ -18,7 +18,7 @@ mv -T "$2.new" "$2"`
 export const startCluster = async (on: Hosts): Promise<void> => {
   const folder = process.env.QUORATE_TEST_SAVED
   if (!folder) return buildWithKubeadm(on)
-  const saved = join(folder, on.shape)
+  const saved = join(folder, `${on.shape}-${on.release.version}`)
   const copy = (from: string, to: string) => runProcess(['sh', '-c', copyDisks, 'sh', from, to], { timeoutMs: 120_000 })
   if (existsSync(saved)) await copy(saved, on.lab.paths.dir)
   else {

@@ -1,6 +1,6 @@
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
-kubernetesVersion: v1.34.3
+kubernetesVersion: VERSION
 controlPlaneEndpoint: 10.99.0.10:6443
 networking:
   podSubnet: 192.168.0.0/16
@@ -20,6 +20,7 @@ kind: KubeletConfiguration
 maxPods: 150
 # The rest is for machines that share the kernel and the disk of one computer.
 cgroupDriver: cgroupfs
+failCgroupV1: false
 failSwapOn: false
 evictionHard: { memory.available: 50Mi, nodefs.available: 1%, nodefs.inodesFree: 1%, imagefs.available: 1% }
 imageGCHighThresholdPercent: 100

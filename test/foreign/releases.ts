@@ -1,0 +1,49 @@
+import { dirname, join } from 'node:path'
+import { ensureBundle } from '../../src/bundle/ensure.js'
+import { imageOfProgram } from '../../src/bundle/pins.js'
+import { defaults } from '../../src/config/defaults.js'
+import { runProcess } from '../../src/machine/process.js'
+import { pauseImage } from '../../src/render/containerd.js'
+import { testCache } from '../in-use/images.js'
+
+/** The Kubernetes that the owner of a cluster has installed. */
+export interface Release {
+  version: string
+  /** Returns the folder with its programs. */
+  programs(): Promise<string>
+  /** Of the other images that its kubeadm uses. */
+  tags: Record<'etcd' | 'coredns' | 'pause', string>
+  /** Further lines of the ClusterConfiguration. */
+  settings: string[]
+}
+
+const older = '1.34.3'
+
+/** conda-forge's build of a version that quorate does not pin. The first use on a computer installs it into the cache, with micromamba. */
+export const unpinned: Release = {
+  version: `v${older}`,
+  programs: async () => {
+    const dir = await testCache.produce(`kubernetes-${older}-${process.arch}`, async (out) => {
+      const packages = ['client', 'node', 'server'].map((part) => `kubernetes-${part}=${older}`)
+      await runProcess(['micromamba', 'create', '-y', '-q', '-p', join(out, 'env'), '-c', 'conda-forge', ...packages], {
+        timeoutMs: 1_200_000,
+      })
+    })
+    return join(dir, 'env/bin')
+  },
+  tags: { etcd: '3.6.5-0', coredns: 'v1.12.1', pause: '3.10.1' },
+  settings: [],
+}
+
+const tags = { etcd: imageOfProgram('etcd').tag, coredns: imageOfProgram('coredns').tag, pause: pauseImage.split(':')[1] }
+
+/** The programs of quorate's default bundle, which need no download. Their kubeadm would choose other versions of etcd and CoreDNS. */
+export const bundled: Release = {
+  version: defaults.kubernetesVersion,
+  programs: async () => {
+    const { binaries } = await ensureBundle({ kubernetesVersion: defaults.kubernetesVersion, source: 'auto', emit: () => undefined })
+    return dirname(binaries.kubeadm)
+  },
+  tags,
+  settings: [`etcd: { local: { imageTag: ${tags.etcd} } }`, `dns: { imageTag: ${tags.coredns} }`],
+}
