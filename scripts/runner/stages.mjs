@@ -56,7 +56,7 @@ export const stages = [
 ]
 
 /** The files of test/lab that prove most for their time. */
-const cheapOnMachines = ['test/lab/killed.test.ts', 'test/lab/machine-contract.test.ts']
+const cheapOnMachines = ['killed', 'life-on-hosts', 'machine-contract', 'takeover'].map((name) => `test/lab/${name}.test.ts`)
 const fixed = ['lint', 'guest', 'types', 'unit', 'package', 'real', 'in-use', ...cheapOnMachines]
 
 export const sets = { fixed, all: [...fixed, 'debian', 'lab', 'upgrade', 'changes'], long: ['vm', 'vm-drill', 'years', 's3'] }

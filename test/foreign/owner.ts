@@ -73,7 +73,8 @@ export const ownersCluster = (shape: Shape, labName: string, release: Release = 
   }
 
   const start = async (): Promise<void> => {
-    if (release !== bundled) await ends(0, ['bundle', 'build', release.version, '--from', await release.programs()], { prefix: [] })
+    if (release !== bundled)
+      await ends(0, ['bundle', 'build', release.version, '--from', await release.programs(), '--source', 'modules'], { prefix: [] })
     await startCluster(on)
     before = await lasting()
     await vi.waitFor(expectUndisturbed, patience)

@@ -1,10 +1,9 @@
-import { dirname, join } from 'node:path'
+import { dirname } from 'node:path'
 import { ensureBundle } from '../../src/bundle/ensure.js'
 import { imageOfProgram } from '../../src/bundle/pins.js'
 import { defaults } from '../../src/config/defaults.js'
-import { runProcess } from '../../src/machine/process.js'
 import { pauseImage } from '../../src/render/containerd.js'
-import { testCache } from '../in-use/images.js'
+import { kubernetesOfConda } from '../conda.js'
 
 /** The Kubernetes that the owner of a cluster has installed. */
 export interface Release {
@@ -19,18 +18,10 @@ export interface Release {
 
 const older = '1.34.3'
 
-/** conda-forge's build of a version that quorate does not pin. The first use on a computer installs it into the cache, with micromamba. */
+/** conda-forge's build of a version that quorate does not pin. */
 export const unpinned: Release = {
   version: `v${older}`,
-  programs: async () => {
-    const dir = await testCache.produce(`kubernetes-${older}-${process.arch}`, async (out) => {
-      const packages = ['client', 'node', 'server'].map((part) => `kubernetes-${part}=${older}`)
-      await runProcess(['micromamba', 'create', '-y', '-q', '-p', join(out, 'env'), '-c', 'conda-forge', ...packages], {
-        timeoutMs: 1_200_000,
-      })
-    })
-    return join(dir, 'env/bin')
-  },
+  programs: () => kubernetesOfConda(older),
   tags: { etcd: '3.6.5-0', coredns: 'v1.12.1', pause: '3.10.1' },
   settings: [],
 }
