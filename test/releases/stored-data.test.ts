@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
@@ -20,19 +20,13 @@ import { findPki } from '../../src/pki/pki.js'
 import { parseReport } from '../../src/report/json.js'
 import { takeLock } from '../../src/run/lock.js'
 import { newStateForEachTest, root } from '../operate/state-root.js'
+import { backupOf, contents, fixture, unpackTo } from './fixtures.js'
 
 newStateForEachTest()
-const fixture = (...path: string[]) => join(import.meta.dirname, '../fixtures/releases', ...path)
 const unpack = (release: string, to = root) => {
   mkdirSync(join(to, 'labs/demo'), { recursive: true })
-  execFileSync('tar', ['--no-same-owner', '-xzf', fixture(release, 'state.tar.gz'), '-C', to])
+  unpackTo(to, fixture(release, 'state.tar.gz'))
 }
-const filesIn = (dir: string) => readdirSync(dir, { recursive: true, encoding: 'utf8' }).filter((one) => statSync(join(dir, one)).isFile())
-const contents = (dir: string) =>
-  filesIn(dir)
-    .map((one) => readFileSync(join(dir, one), 'utf8'))
-    .filter(Boolean)
-    .sort()
 
 describe.each(['713051b', '91f987d'])('the state of %s', (release) => {
   it.each([
@@ -120,8 +114,7 @@ describe('the migration of the first layout', () => {
 
 it('a backup of 91f987d opens', async () => {
   unpack('91f987d')
-  const [name = ''] = readdirSync(fixture('91f987d')).filter((one) => one.endsWith('.age'))
-  expect(await verifyBackup(fixture('91f987d', name), {})).toMatchObject({ v: 1, cluster: 'demo', etcd: { objects: 1 } })
+  expect(await verifyBackup(backupOf('91f987d'), {})).toMatchObject({ v: 1, cluster: 'demo', etcd: { objects: 1 } })
 })
 
 it('a file of 713051b may have the timing guide, and etcd on only some control planes', () => {

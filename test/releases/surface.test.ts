@@ -5,8 +5,12 @@ import { parse } from '../../src/cli/parse.js'
 import { commands, groups } from '../../src/cli/table.js'
 import { formerTimings } from '../../src/config/former-values.js'
 import { formerCodes } from '../../src/model/codes/releases.js'
+import { newStateForEachTest, root } from '../operate/state-root.js'
+import { eventsIn, filesIn, fixture, unpackTo } from './fixtures.js'
+import { stepLine } from './running-surface.js'
 import { surfaceOf } from './surface.js'
 
+newStateForEachTest()
 let present: Set<string>
 beforeAll(async () => {
   present = new Set(await surfaceOf(join(import.meta.dirname, '../..')))
@@ -14,9 +18,16 @@ beforeAll(async () => {
   for (const former of formerTimings.keys()) present.add(`value .spec.timing ${former}`)
 })
 
-it.each(['713051b', '91f987d'])('nothing that %s offered was removed', (release) => {
-  const offered = readFileSync(join(import.meta.dirname, '../fixtures/releases', release, 'surface.txt'), 'utf8')
+it.each(['713051b', '91f987d', 'feb05c69'])('nothing that %s offered was removed', (release) => {
+  const offered = readFileSync(fixture(release, 'surface.txt'), 'utf8')
   expect(offered.split('\n').filter((line) => line !== '' && !present.has(line))).toEqual([])
+})
+
+it.each(['lab-interrupted', 'taken-over'])('the steps in the journal of %s by feb05c69 keep their names', (name) => {
+  const journals = filesIn(unpackTo(root, fixture('feb05c69', `${name}.tar.gz`))).filter((path) => path.endsWith('.ndjson'))
+  const steps = journals.flatMap((path) => eventsIn(join(root, path))).flatMap((event) => ('step' in event ? [event.step] : []))
+  expect(steps).toContain('control-plane/start/cp-1')
+  expect(steps.filter((step) => !present.has(stepLine(step)))).toEqual([])
 })
 
 it('the former name of a flag sets the present one', () => {

@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { isCallExpression, isIdentifier } from 'typescript/unstable/ast/is'
 import { API, SignatureKind, SymbolFlags, TypeFlags } from 'typescript/unstable/sync'
+import { monitoringOf, stepsOf } from './running-surface.js'
 
 /** Exports, events and JSON results, from the types. A result is the value that a file of the command line passes to `printStructured`. */
 const fromTypes = (root: string): string[] => {
@@ -43,11 +44,13 @@ const fromTypes = (root: string): string[] => {
             for (const path of entry === 'quorate' ? fieldsOf(checker.getTypeOfSymbol(parameter)) : [])
               lines.push(`option ${symbol.name} ${i + 1} ${path}`)
       }
-    const event = checker.getDeclaredTypeOfSymbol(exportsOf('src/model/event.ts').find(({ name }) => name === 'Event'))
-    for (const one of variantsOf(event)) {
-      const { value } = checker.getTypeOfSymbol(checker.getPropertyOfType(one, 'type'))
-      lines.push(...fieldsOf(one).map((path) => `event ${value} ${path}`))
-    }
+    const typeNamed = (file: string, wanted: string) => checker.getDeclaredTypeOfSymbol(exportsOf(file).find(({ name }) => name === wanted))
+    const events = { event: typeNamed('src/model/event.ts', 'Event'), 'elect-event': typeNamed('src/elect/event.ts', 'ElectEvent') }
+    for (const [kind, event] of Object.entries(events))
+      for (const one of variantsOf(event))
+        for (const { value } of variantsOf(checker.getTypeOfSymbol(checker.getPropertyOfType(one, 'type'))))
+          lines.push(...fieldsOf(one).map((path) => `${kind} ${value} ${path}`))
+    lines.push(...fieldsOf(typeNamed('src/elect/status-file.ts', 'ElectStatus')).map((path) => `json status-file ${path}`))
     const files = readdirSync(join(root, 'src/cli'), { recursive: true, encoding: 'utf8' }).map((name) => join(root, 'src/cli', name))
     for (const file of files.filter((one) => one.endsWith('.ts') && readFileSync(one, 'utf8').includes('printStructured('))) {
       const visit = (node): void => {
@@ -97,6 +100,8 @@ export const surfaceOf = async (root: string): Promise<string[]> => {
     ...Object.entries(codes).flatMap(([code, { name }]) => [`code ${code}`, ...(name ? [`code ${name}`] : [])]),
     ...fileFields(z.toJSONSchema(wireSchema, { io: 'input', reused: 'inline' }), ''),
     ...fromTypes(root),
+    ...(await monitoringOf(root)),
+    ...(await stepsOf(root)),
   ]
   return [...new Set(lines)].sort()
 }

@@ -1,0 +1,104 @@
+import { createReadStream, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { compareContent } from '../../src/backup/compare-content.js'
+import { decrypterFor } from '../../src/backup/keys.js'
+import { type Unpacked, unpack } from '../../src/backup/unpack.js'
+import { runProcess } from '../../src/machine/process.js'
+import type { Cluster } from '../../src/model/cluster.js'
+import type { Effects } from '../../src/model/plan.js'
+import { clusterIn } from '../../src/operate/state/saved-cluster.js'
+import { encryptionName, parseEncryption, renderEncryptionConfig } from '../../src/render/encryption.js'
+import { releasesRecord } from '../../src/steps/addons/releases.js'
+import { reconcileBuiltIn, reconcileManifests } from '../../src/steps/addons/sets.js'
+import { clusterSet, declareObjects } from '../../src/steps/cluster.js'
+import { readRecord } from '../../src/steps/edits/object-record.js'
+import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
+import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
+import { contextOn } from '../steps/support/addons.js'
+import { backupOf, filesIn, fixture, unpackTo } from './fixtures.js'
+
+const [etcd, apiServer] = [etcdBinary(), apiServerBinary()]
+
+describe.skipIf(!etcd || !apiServer)('the backup of feb05c69, in a real etcd and API server', () => {
+  let root: string
+  let saved: Unpacked
+  let store: EtcdCluster
+  let server: ApiServer
+  const snapshot = () => ({ name: 'backup', path: join(root, 'etcd.db'), programs: dirname(etcd) })
+
+  beforeAll(async () => {
+    root = unpackTo(mkdtempSync(join(tmpdir(), 'quorate-released-')), fixture('feb05c69/lab.tar.gz'))
+    const { name, path, programs } = snapshot()
+    saved = await unpack(createReadStream(backupOf('feb05c69')), await decrypterFor({}, root), { name, snapshotPath: path })
+    // Only the backup may supply the keys of Secrets.
+    rmSync(join(root, 'labs/recorded/cluster'), { recursive: true })
+
+    store = await EtcdCluster.start(etcd, 1)
+    await store.kill(0)
+    const [{ name: member, peerUrl }] = store.members
+    const data = join(store.directory, member)
+    rmSync(data, { recursive: true })
+    const flags = [
+      `--name=${member}`,
+      `--data-dir=${data}`,
+      `--initial-cluster=${member}=${peerUrl}`,
+      `--initial-advertise-peer-urls=${peerUrl}`,
+    ]
+    await runProcess([join(programs, 'etcdutl'), 'snapshot', 'restore', path, ...flags])
+    store.restart(0)
+
+    const config = join(root, 'encryption.yaml')
+    writeFileSync(config, renderEncryptionConfig(parseEncryption(saved.texts[encryptionName], encryptionName)))
+    server = await ApiServer.start(apiServer, store, { 'encryption-provider-config': config })
+  })
+  afterAll(async () => {
+    await server?.stop()
+    await store?.stop()
+    rmSync(root, { recursive: true })
+  })
+
+  /** The context of a step that applies the cluster in the backup, with these manifests. */
+  const contextWith = (manifests: string[], more: Partial<Cluster> = {}) => {
+    const cluster = { ...clusterIn(saved), addons: { manifests }, ...more }
+    return contextOn(server, cluster.addons, { cluster, inService: async () => true })
+  }
+  const deleted = ({ differences }: Effects): string[] => differences.flatMap(({ of, action }) => (action === 'delete' ? [of] : []))
+
+  it('has the data that its manifest describes', () => compareContent(saved.manifest, snapshot()))
+
+  it('has an encrypted Secret, which its keys decrypt', async () => {
+    const { kvs } = await store.client(0).range('/registry/secrets/default/settings')
+    expect(kvs[0].value.toString('latin1')).toMatch(/^k8s:enc:secretbox:v1:quorate-/)
+    expect(kvs[0].value.includes('sesame')).toBe(false)
+    expect(atob((await server.client.get('/api/v1/namespaces/default/secrets/settings')).data.word)).toBe('sesame')
+  })
+
+  it('has the record of its manifest, so an edit is kept and an object that leaves is deleted', async () => {
+    const manifests = filesIn(root).flatMap((path) => (path.endsWith('objects.yaml') ? [join(root, path)] : []))
+    expect(await reconcileManifests.observe(contextWith(manifests), '')).toMatchObject({
+      state: 'done',
+      edits: [{ of: 'ConfigMap default/settings', kept: true }],
+    })
+    expect(deleted(await reconcileManifests.observe(contextWith([]), ''))).toEqual([
+      'ConfigMap default/settings',
+      'Secret default/settings',
+    ])
+  })
+
+  it('has the record of the built-in add-ons, so they can be switched off', async () => {
+    const seen = await reconcileBuiltIn.observe(contextWith([], { metrics: { enabled: false } }), '')
+    expect(deleted(seen)).toContain('ServiceAccount kube-system/quorate-metrics')
+  })
+
+  it('has the record of its chart', async () => {
+    expect([...(await readRecord(server.client, releasesRecord)).values()]).toMatchObject([{ metadata: { name: 'app' }, revision: 1 }])
+  })
+
+  it("has the record of quorate's own objects, none of which counts as edited", async () => {
+    const context = contextWith([])
+    expect([...(await readRecord(server.client, clusterSet(context).record)).keys()]).toContain('Deployment kube-system/coredns')
+    expect((await declareObjects.observe(context, '')).edits).toBeUndefined()
+  })
+})
