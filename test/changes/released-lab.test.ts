@@ -4,19 +4,22 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { imageOfProgram } from '../../src/bundle/pins.js'
 import { initText } from '../../src/config/init.js'
-import { clusters } from '../lab/clusters.js'
+import { journalOf } from '../../src/operate/state/state.js'
+import { makeImage } from '../image/images.js'
+import { clusters, machine } from '../lab/clusters.js'
 import { startWriter } from '../lab/writer.js'
+import { eventsIn } from '../releases/fixtures.js'
 
-const release = '91f987d'
 const repository = join(import.meta.dirname, '../..')
 const name = 't-released'
 const lab = clusters(name)
 // A shallow or partial clone lacks the commit, and git must not fetch it.
 const gitEnv = { ...process.env, GIT_NO_LAZY_FETCH: '1' }
-const hasRelease = spawnSync('git', ['cat-file', '-e', `${release}:package.json`], { cwd: repository, env: gitEnv }).status === 0
+const has = (release: string): boolean =>
+  spawnSync('git', ['cat-file', '-e', `${release}:package.json`], { cwd: repository, env: gitEnv }).status === 0
 
-/** Compiles the release with the packages of this clone. Returns its command line. */
-const buildRelease = (): string => {
+/** Compiles the release with the packages of this clone. Returns a function that runs it. */
+const buildRelease = (release: string): ((...args: string[]) => unknown) => {
   const cwd = join(lab.cwd, release)
   mkdirSync(cwd)
   execFileSync('git', ['archive', '-o', join(cwd, 'source.tar'), release], { cwd: repository, env: gitEnv })
@@ -24,12 +27,13 @@ const buildRelease = (): string => {
   symlinkSync(join(repository, 'node_modules'), join(cwd, 'node_modules'))
   execFileSync('node_modules/.bin/tsc', ['-p', 'tsconfig.build.json', '--outDir', 'dist', '--noCheck'], { cwd })
   execFileSync(process.execPath, ['scripts/bundle-programs.mjs', 'dist'], { cwd })
-  return join(cwd, 'dist/cli/main.js')
+  const env = { ...process.env, QUORATE_STATE: lab.state }
+  return (...args) => execFileSync(process.execPath, [join(cwd, 'dist/cli/main.js'), ...args], { env })
 }
 
-it.skipIf(!hasRelease)('a running lab of the last release is taken over without a failed request', async () => {
+it.skipIf(!has('91f987d'))('a running lab of 91f987d is taken over without a failed request', async () => {
   const file = lab.write(name, initText({ name, controlPlanes: 3, workers: 1, balancers: 0, zones: 3 }))
-  execFileSync(process.execPath, [buildRelease(), 'up', file, '--source', 'modules'], { env: { ...process.env, QUORATE_STATE: lab.state } })
+  buildRelease('91f987d')('up', file, '--source', 'modules')
   await lab.ok(['bundle', 'build', '--source', 'modules'])
 
   const programs = () => lab.ssh(file, 'w-1', 'stat -c %i /usr/local/bin/*')
@@ -42,5 +46,45 @@ it.skipIf(!hasRelease)('a running lab of the last release is taken over without 
   expect(out.split(' ').filter((image) => image.includes('/etcd:'))).toEqual(Array(3).fill(imageOfProgram('etcd').reference))
   expect(out.split(' ')).toContain(imageOfProgram('coredns').reference)
   expect(await programs()).toBe(installed)
+  await lab.down(name)
+})
+
+it.skipIf(!has('feb05c69'))('a hardened lab of feb05c69 keeps its Secrets, edits and images, and loses what leaves its file', async () => {
+  const release = buildRelease('feb05c69')
+  const object = (kind: string, name: string, rest: object = {}): string =>
+    JSON.stringify({ apiVersion: 'v1', kind, metadata: { name, namespace: 'default' }, ...rest })
+  const staying = [
+    object('ConfigMap', 'settings', { data: { colour: 'blue' } }),
+    object('Secret', 'login', { stringData: { word: 'sesame' } }),
+  ]
+  const writeManifest = (objects: readonly string[]): string => lab.write('objects', objects.join('\n---\n'))
+  const file = lab.file(name, {
+    security: { profile: 'hardened' },
+    metrics: { enabled: true },
+    addons: { manifests: [writeManifest([...staying, object('ConfigMap', 'leaving')])] },
+    machines: [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer', 'worker'])],
+  })
+  release('up', file, '--source', 'modules')
+  release('image', 'load', '--file', file, '--name', 'example.com/app:1', makeImage(lab.cwd).archive)
+  await lab.ssh(file, 'cp-1', "echo '# by hand' >> /etc/haproxy/haproxy.cfg")
+  await lab.kubectl(file, 'patch', 'configmap', 'settings', '-p', '{"data":{"colour":"red"}}')
+
+  const keys = () => lab.ssh(file, 'cp-1', 'cd /etc/kubernetes; sha256sum encryption-keys.json pki/*.key pki/etcd/*.key')
+  const before = await keys()
+  writeManifest(staying)
+  await lab.upTwice(file)
+  const get = async (...args: string[]): Promise<string> => (await lab.kubectl(file, 'get', ...args)).out
+  expect(atob(await get('secret', 'login', '-o', 'jsonpath={.data.word}'))).toBe('sesame')
+  expect(await get('configmap', 'settings', '-o', 'jsonpath={.data.colour}')).toBe('red')
+  expect(await get('configmap', 'leaving', '--ignore-not-found')).toBe('')
+  expect(await lab.ssh(file, 'cp-1', 'tail -n 1 /etc/haproxy/haproxy.cfg')).toBe('# by hand\n')
+  expect(await lab.ssh(file, 'cp-1', 'ctr -n k8s.io images list -q')).toContain('example.com/app:1')
+  expect(await keys()).toBe(before)
+
+  const events = eventsIn(journalOf(name, 'lab', lab.state))
+  const [first, ...later] = events.filter(({ verb, type }) => type === 'run.started' && verb === 'up').map(({ run }) => run)
+  const stepsIn = (runs: readonly string[]): string[] => events.flatMap(({ run, step }) => (step && runs.includes(run) ? [step] : []))
+  expect(stepsIn([first])).toContain('control-plane/start/cp-1')
+  expect(stepsIn([first]).filter((step) => !stepsIn(later).includes(step))).toEqual([])
   await lab.down(name)
 })
