@@ -13,8 +13,8 @@ const project = (name: string, limitMs: number, more = {}) => ({
     testTimeout: limitMs,
     hookTimeout: limitMs,
     expect: { poll: { timeout: 30_000 } },
-    // No test pulls an image from outside of this computer.
-    env: { QUORATE_REGISTRIES: 'localhost,127.0.0.1' },
+    // No test pulls an image or downloads a release from outside of this computer. Nothing listens at the mirror, so quorate compiles.
+    env: { QUORATE_REGISTRIES: 'localhost,127.0.0.1', QUORATE_RELEASES_URL: 'http://127.0.0.1:1' },
     ...more,
   },
 })

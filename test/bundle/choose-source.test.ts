@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { chooseSources } from '../../src/bundle/choose-source.js'
 import type { ReleasePin } from '../../src/bundle/pins.js'
 import { releaseServer, type Trouble } from './release-server.js'
@@ -8,14 +8,14 @@ const { PATH } = process.env
 let server: Awaited<ReturnType<typeof releaseServer>>
 const serve = async (trouble?: Trouble) => {
   server = await releaseServer({ '/dl.example/runc': Buffer.from('x') }, trouble)
-  process.env.QUORATE_RELEASES_URL = server.url
+  vi.stubEnv('QUORATE_RELEASES_URL', server.url)
 }
 const choose = () => chooseSources('auto', pins, () => undefined)
 
 beforeEach(() => serve())
 afterEach(async () => {
   process.env.PATH = PATH
-  delete process.env.QUORATE_RELEASES_URL
+  vi.unstubAllEnvs()
   await server.close()
 })
 

@@ -4,7 +4,7 @@ import { mkdtemp, readdir, readFile, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { ownProcessor } from '../../src/base/processor.js'
 import { openCache } from '../../src/bundle/cache.js'
 import { programsFromReleases } from '../../src/bundle/from-releases.js'
@@ -77,7 +77,7 @@ let server: Awaited<ReturnType<typeof releaseServer>>
 const events: EventBody[] = []
 const serve = async (changed: Record<string, Buffer> = {}, trouble?: Trouble) => {
   server = await releaseServer({ ...files, ...changed }, trouble)
-  process.env.QUORATE_RELEASES_URL = `${server.url}/mirror/`
+  vi.stubEnv('QUORATE_RELEASES_URL', `${server.url}/mirror/`)
 }
 const fetchAll = (...pins: ReleasePin[]) =>
   programsFromReleases(openCache(root), pins, (e) => events.push(e), { patience: { stallMs: 5000, attempts: 2, pauseMs: 1 } })
@@ -87,7 +87,7 @@ beforeEach(async () => {
   events.length = 0
 })
 afterEach(async () => {
-  delete process.env.QUORATE_RELEASES_URL
+  vi.unstubAllEnvs()
   await server.close()
   await rm(root, { recursive: true, force: true })
 })

@@ -42,7 +42,7 @@ describe('a cluster with programs from folders', () => {
   it('refuses programs with another digest than the recorded one', async () => {
     const text = readFileSync(recordPath, 'utf8')
     writeFileSync(recordPath, text.replace(recorded()[versions[0]], `sha256:${'0'.repeat(64)}`))
-    const refused = await run(['up', path], { env: { QUORATE_RELEASES_URL: 'http://127.0.0.1:1' } })
+    const refused = await run(['up', path])
     writeFileSync(recordPath, text)
     expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining('Q2016')])
   })

@@ -20,10 +20,8 @@ export const ownersCluster = (shape: Shape, labName: string, release: Release = 
     await clean()
   })
 
-  // Nothing listens at this address, so no command downloads a release.
-  const env = { QUORATE_RELEASES_URL: 'http://127.0.0.1:1' }
   const run = (args: readonly string[], more: Partial<RunOptions> = {}): Promise<Ended> =>
-    quorate(args, { state: join(cwd, 'state'), cwd, prefix: on.prefix, env, ...more }).ended
+    quorate(args, { state: join(cwd, 'state'), cwd, prefix: on.prefix, ...more }).ended
   /** Runs quorate and returns its output. Fails unless it ends with this status. */
   const ends = async (exit: number, args: readonly string[], more: Partial<RunOptions> = {}): Promise<string> => {
     const ended = await run(args, more)
