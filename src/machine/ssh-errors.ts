@@ -31,9 +31,11 @@ export const connectionError = (t: SshLogin, stderr: string, command: string, st
 
 /**
  * While sshd handles many logins, it closes further connections at once (MaxStartups in sshd_config(5), from the tenth on). This happens if
- * many machines are behind one jump host. Nothing was started, so the login can be repeated.
+ * many machines are behind one jump host. And if sshd allows few sessions (MaxSessions), other commands can take them all before the ssh that
+ * has opened the shared connection asks for its own. In both cases, nothing was started, so the login can be repeated.
  */
-export const isTurnedAway = (stderr: string): boolean => /^kex_exchange_identification: .*(closed|reset)/m.test(stderr)
+export const isTurnedAway = (stderr: string): boolean =>
+  /^kex_exchange_identification: .*(closed|reset)|^Failed to connect to new control master/m.test(stderr)
 
 /** Ubuntu 26.04 has another implementation of sudo, with its own messages. If there is no sudo, env reports that in the language of the host. */
 const sudoRefusals = /^sudo(-rs)?: .*(password|terminal|tty|authenticat|not allowed|not in the sudoers)|^env: .*sudo/m

@@ -219,7 +219,8 @@ export class SshMachine implements Machine {
       // The pauses differ, so that the logins of many machines spread.
       const pauseMs = attempt * (100 + Math.random() * 400)
       const isLast = attempt === maxLogins || performance.now() + pauseMs > endMs
-      if (isLast || result.exit !== sshFailed || !isTurnedAway(result.stderr)) return result
+      // A command that has started has printed its mark.
+      if (isLast || result.exit !== sshFailed || result.stdout !== '' || !isTurnedAway(result.stderr)) return result
       await pause(pauseMs, options.signal)
     }
   }

@@ -22,11 +22,22 @@ afterEach(() => {
   rmSync(dir, { recursive: true })
 })
 
-it('logs in again if sshd turned the connection away, because many machines logged in at once', async () => {
-  const said = 'kex_exchange_identification: Connection closed by remote host\\nConnection closed by UNKNOWN port 65535'
+it.each([
+  [
+    'many machines logged in at once',
+    'kex_exchange_identification: Connection closed by remote host\\nConnection closed by UNKNOWN port 65535',
+  ],
+  ['other commands have taken all sessions', 'Failed to connect to new control master'],
+])('logs in again if sshd turned it away, because %s', async (_, said) => {
   writeSsh(`if [ "$(wc -l < ${dir}/calls)" -lt 3 ]; then printf '${said}\\n' >&2; exit 255; fi`)
   expect((await machine().sh('echo here')).stdout).toBe('here\n')
   expect(calls()).toBe(3)
+})
+
+it('does not repeat a command that itself ends with these words of ssh', async () => {
+  writeSsh('')
+  const { exit } = await machine().sh('echo Failed to connect to new control master >&2; exit 255', { allowFailure: true })
+  expect([exit, calls()]).toEqual([255, 1])
 })
 
 it('does not repeat a command whose connection was lost', async () => {
