@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { stringify } from 'yaml'
 import { programsOfImage } from '../../src/bundle/images.js'
 import { programVersions } from '../../src/bundle/layer.js'
@@ -139,6 +139,8 @@ describe('addresses of releases', () => {
   it('are filled in, with and without a mirror', () => {
     const arch = process.arch === 'x64' ? 'amd64' : process.arch
     expect(filled('https://x.example/{arch}/{program}.{arch}', 'etcd')).toBe(`https://x.example/${arch}/etcd.${arch}`)
+    vi.stubEnv('QUORATE_RELEASES_URL', undefined)
+    onTestFinished(() => void vi.unstubAllEnvs())
     expect(mirrored('https://x.example/a', undefined)).toBe('https://x.example/a')
     expect(mirrored('https://x.example/a', 'http://127.0.0.1:1/m//')).toBe('http://127.0.0.1:1/m/x.example/a')
   })
