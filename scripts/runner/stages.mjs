@@ -57,6 +57,11 @@ export const stages = [
 
 /** The files of test/lab that prove most for their time. */
 const cheapOnMachines = ['killed', 'life-on-hosts', 'machine-contract', 'takeover'].map((name) => `test/lab/${name}.test.ts`)
-const fixed = ['lint', 'guest', 'types', 'unit', 'package', 'real', 'in-use', ...cheapOnMachines]
+const fixed = ['lint', 'guest', 'types', 'unit', 'package', 'real', ...cheapOnMachines]
 
-export const sets = { fixed, all: [...fixed, 'debian', 'lab', 'upgrade', 'changes'], long: ['vm', 'vm-drill', 'years', 's3'] }
+export const sets = {
+  fixed,
+  ci: ['in-use', 'test/changes/unpinned-versions.test.ts'],
+  all: [...fixed, 'debian', 'in-use', 'lab', 'upgrade', 'changes'],
+  long: ['vm', 'vm-drill', 'years', 's3'],
+}

@@ -9,17 +9,23 @@ const files = [...new Set([...testFiles(), 'test/in-use/any.test.ts'])].sort()
 const chosen = (...words: string[]) => choose(words, { stages, sets, files })
 const namesOf = (...words: string[]) => chosen(...words).map((stage) => stage.name)
 const filesOf = (...words: string[]) => chosen(...words).flatMap((stage) => stage.files)
-const inCi = ['fixed', ...readFileSync('.ci/run', 'utf8').match(/test\/\S+\.test\.ts/g)]
-
 describe('the sets of tests', () => {
   it('npm test has a fixed list of stages', () => {
-    expect(namesOf('fixed')).toEqual(['build', 'tools', 'lint', 'guest', 'types', 'unit', 'package', 'bundle', 'real', 'in-use', 'lab'])
+    expect(namesOf('fixed')).toEqual(['build', 'tools', 'lint', 'guest', 'types', 'unit', 'package', 'bundle', 'real', 'lab'])
   })
 
   it('test:all has all that continuous integration runs, and with test:long every file once', () => {
-    expect(filesOf('all')).toEqual(expect.arrayContaining(filesOf(...inCi)))
+    expect(filesOf('all')).toEqual(expect.arrayContaining(filesOf('fixed', 'ci')))
     expect(filesOf('all')).toEqual(expect.arrayContaining(filesOf('test/lab', 'test/changes')))
     expect([...filesOf('all'), ...filesOf('long')].sort()).toEqual(files)
+  })
+
+  it('continuous integration covers the path to production, and compiles one version of Kubernetes', () => {
+    const covered = ['lab/life-on-hosts', 'lab/takeover', 'in-use/in-use', 'changes/unpinned-versions'].map(
+      (name) => `test/${name}.test.ts`,
+    )
+    expect(filesOf('fixed', 'ci')).toEqual(expect.arrayContaining(covered))
+    expect(namesOf('fixed', 'ci')).not.toContain('old-bundle')
   })
 
   it('an upgrade builds both versions first', () => {
@@ -35,7 +41,7 @@ describe('the sets of tests', () => {
     for (const { start } of expectedSkips) {
       const [file, title = ''] = start.split(' > ')
       expect(readFileSync(file, 'utf8')).toContain(title.split(' ').slice(-2).join(' '))
-      expect(filesOf(...inCi)).not.toContain(file)
+      expect(filesOf('fixed', 'ci')).not.toContain(file)
     }
   })
 })
