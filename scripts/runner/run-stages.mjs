@@ -64,13 +64,13 @@ export const runStages = async (stages, context, earlier = []) => {
   const rows = []
   const rowOf = async (stage) => {
     const startedMs = context.nowMs()
-    const result = await runStage(stage, rows, context)
+    const result = await runStage(stage, [...earlier, ...rows], context)
     const judged = context.isCi ? withoutUnexpectedSkips(result, context.expectedSkips) : result
     return { ...judged, name: stage.name, optional: stage.optional, ms: context.nowMs() - startedMs }
   }
   let together = []
   for (const stage of stages) {
-    if (!stage.isNamed && earlier.some((row) => row.name === stage.name && row.passed > 0)) continue
+    if (!stage.isNamed && earlier.some((row) => row.name === stage.name)) continue
     together.push(rowOf(stage))
     if (stage.beside) continue
     rows.push(...(await Promise.all(together)))

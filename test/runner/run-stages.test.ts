@@ -120,3 +120,10 @@ it('a run that continues another keeps its failures, and counts what both need o
   expect(second.rows.map((row) => row.name)).toEqual(['bundle', 'unit', 'lab'])
   expect(second.lines.at(-1)).toBe('6 passed, 1 failed, 0 skipped')
 })
+
+it('a run that continues another does not try again what failed there, and skips what needs it', async () => {
+  const first = await run([bundle], [], { runProgram: async () => ({ failure: 'no space' }) })
+  const second = await run([bundle, lab], [], {}, first.rows)
+  expect(second.calls).toEqual([])
+  expect(second.lines.at(-1)).toBe('0 passed, 1 failed, 2 skipped')
+})
