@@ -123,7 +123,7 @@ it('a run that continues another keeps its failures, and counts what both need o
 
 it('a run that continues another does not try again what failed there, and skips what needs it', async () => {
   const first = await run([bundle], [], { runProgram: async () => ({ failure: 'no space' }) })
-  const second = await run([bundle, lab], [], {}, first.rows)
+  const second = await run([bundle, lab], [], { isCi: false }, first.rows)
   expect(second.calls).toEqual([])
   expect(second.lines.at(-1)).toBe('0 passed, 1 failed, 2 skipped')
 })
