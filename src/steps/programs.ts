@@ -1,9 +1,9 @@
 import { ownProcessor } from '../base/processor.js'
 import { sha256 } from '../base/sha256.js'
-import { sameProgramsAs } from '../bundle/same-programs.js'
+import { digestsWithSameBuilds } from '../bundle/same-builds.js'
 import { guestScript } from '../machine/guest-script.js'
 import { pick } from '../machine/ssh-fleet.js'
-import type { MachineSpec } from '../model/cluster.js'
+import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { libexec } from '../model/managed-file.js'
 import type { MachineFacts } from '../model/observed.js'
 import type { Interrupted } from '../model/plan.js'
@@ -50,14 +50,17 @@ export const keepsProgram = ({ keep }: MachineSpec, name: string): boolean => ke
  */
 export const mixedStamp = 'programs of several bundles\n'
 
-/** The stamps with which a program on a machine is that of this bundle if it has the same version. */
-export const stampsWithSameBuilds = (digest: string): string[] => {
-  const former = sameProgramsAs[digest]
-  return [mixedStamp, ...(former ? parts.map((part) => bundleStamp(former, part)) : [])]
+/** The stamps with which a program on a machine is that of the cluster's bundle if it has the same version. */
+export const stampsWithSameBuilds = async ({ kubernetesVersion }: Cluster, { keep }: MachineSpec): Promise<string[]> => {
+  const digests = await digestsWithSameBuilds(kubernetesVersion)
+  return [mixedStamp, ...digests.flatMap((digest) => parts.map((part) => bundleStamp(digest, part, keep !== undefined)))]
 }
 
-const hasSameBuilds = ({ bundleDigest }: StepContext, { files }: Pick<MachineFacts, 'files'>): boolean =>
-  stampsWithSameBuilds(bundleDigest).some((stamp) => files[stampPath('bundle')] === sha256(stamp))
+const hasSameBuilds = async ({ cluster }: StepContext, machine: string, { files }: MachineFacts): Promise<boolean> => {
+  const installed = files[stampPath('bundle')]
+  if (installed === undefined) return false
+  return (await stampsWithSameBuilds(cluster, pick(cluster.machines, machine))).some((stamp) => installed === sha256(stamp))
+}
 
 /** Whether the stamp on a machine covers everything that it needs from the bundle. */
 const isEnough = (ctx: StepContext, machine: string, digest: string | undefined): boolean => {
@@ -99,11 +102,9 @@ const apiPrograms = ['kube-apiserver', 'kubelet']
 const nodePrograms = ['kubelet', 'containerd', 'containerd-shim-runc-v2', 'runc', 'bridge', 'ptp', 'loopback', 'host-local', 'portmap']
 
 /** Names of the programs that a bundle replaces. If no version differs, they were built in another way, and all are replaced. */
-const replacedPrograms = (ctx: StepContext, facts: MachineFacts): string[] => {
+const replacedPrograms = (ctx: StepContext, facts: MachineFacts, isSameBuild: boolean): string[] => {
   const changed = changedPrograms(ctx, facts)
-  return changed.length > 0 || hasSameBuilds(ctx, facts)
-    ? changed
-    : Object.keys(ctx.bundleVersions).filter((name) => facts.versions[name] !== undefined)
+  return changed.length > 0 || isSameBuild ? changed : Object.keys(ctx.bundleVersions).filter((name) => facts.versions[name] !== undefined)
 }
 
 /** The new versions on a machine. Programs of one project have the same version, so only the first is named. */
@@ -116,8 +117,7 @@ const newVersions = (ctx: StepContext, machine: string, facts: MachineFacts): st
 }
 
 /** Services that are interrupted when the programs of a machine are replaced and restarted. */
-const interruptedOn = (ctx: StepContext, machine: string, facts: MachineFacts): Interrupted[] => {
-  const replaced = replacedPrograms(ctx, facts)
+const interruptedOn = (ctx: StepContext, machine: string, facts: MachineFacts, replaced: readonly string[]): Interrupted[] => {
   const { roles } = pick(ctx.cluster.machines, machine)
   const restarts = (unit: string, names: readonly string[]): boolean =>
     facts.units[unit] === 'active' && names.some((name) => replaced.includes(name))
@@ -136,8 +136,9 @@ export const installPrograms: StepWork = {
   observe: async (ctx, machine) => {
     const facts = await ctx.facts(machine)
     if (isInstalled(ctx, machine, facts)) return { state: 'done' }
-    const reason = newVersions(ctx, machine, facts) || (hasSameBuilds(ctx, facts) ? 'no program changes its version' : 'not installed yet')
-    return { state: 'todo', reason, interrupts: interruptedOn(ctx, machine, facts) }
+    const isSameBuild = await hasSameBuilds(ctx, machine, facts)
+    const reason = newVersions(ctx, machine, facts) || (isSameBuild ? 'no program changes its version' : 'not installed yet')
+    return { state: 'todo', reason, interrupts: interruptedOn(ctx, machine, facts, replacedPrograms(ctx, facts, isSameBuild)) }
   },
   run: async (ctx, machine) => {
     const script = guestScript('install/install-programs.sh', { from: uploadDir, stamp: stampPath('bundle') })

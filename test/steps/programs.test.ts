@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { sha256 } from '../../src/base/sha256.js'
+import { contentOf } from '../../src/bundle/ready.js'
 import { sameProgramsAs } from '../../src/bundle/same-programs.js'
 import { guestScript } from '../../src/machine/guest-script.js'
 import { runProcess } from '../../src/machine/process.js'
@@ -24,7 +25,7 @@ const machine = (roles: Role[], bundleVersions: Record<string, string>, files: R
   }
   const present = Object.fromEntries(entryPrograms.map((path) => [path, 'present']))
   return {
-    cluster: { machines: [{ name: 'm', address: '10.99.0.21', roles }], balancer: 'haproxy-keepalived' },
+    cluster: { kubernetesVersion: old.kubelet, machines: [{ name: 'm', address: '10.99.0.21', roles }], balancer: 'haproxy-keepalived' },
     facts: async () => ({
       files: { ...present, [stampPath('bundle')]: sha256(bundleStamp('old', 'control-plane')), ...files },
       units,
@@ -63,6 +64,19 @@ describe('new programs on a machine', () => {
   it('restart nothing if only the tags of images are new', async () => {
     const [[bundleDigest, former]] = Object.entries(sameProgramsAs)
     const ctx = { ...machine(['worker'], old, { [stampPath('bundle')]: sha256(bundleStamp(former, 'worker')) }), bundleDigest }
+    expect((await uploadPrograms.observe(ctx, 'm')).state).toBe('todo')
+    expect(await installPrograms.observe(ctx, 'm')).toEqual({ state: 'todo', reason: 'no program changes its version', interrupts: [] })
+  })
+
+  it.each([
+    [[], ['metrics-server']],
+    [['metallb', 'local-path'], ['local-path']],
+  ])('restart nothing if the add-ons %j become %j', async (before, after) => {
+    const [installed, wanted] = await Promise.all(
+      [before, after].map((optional) => contentOf({ kubernetesVersion: old.kubelet, optional })),
+    )
+    const files = { [stampPath('bundle')]: sha256(bundleStamp(installed.digest, 'control-plane')) }
+    const ctx = { ...machine(['control-plane', 'etcd'], old, files), bundleDigest: wanted.digest }
     expect((await uploadPrograms.observe(ctx, 'm')).state).toBe('todo')
     expect(await installPrograms.observe(ctx, 'm')).toEqual({ state: 'todo', reason: 'no program changes its version', interrupts: [] })
   })

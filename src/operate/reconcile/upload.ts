@@ -135,7 +135,7 @@ export const uploader =
     const missing = files.filter((path) => !isCurrent(path))
     // Programs with the same version can differ if they were built in another way. But if any version differs, it is another release.
     const isOtherRelease =
-      stampsWithSameBuilds(bundle.digest).includes(installedStamp ?? '') ||
+      (await stampsWithSameBuilds(cluster, spec)).includes(installedStamp ?? '') ||
       Object.entries(bundle.versions).some(([program, version]) => (versions[program] ?? version) !== version)
     const programs = isOtherRelease || missing.some((path) => bundle.versions[basename(path)]) ? missing : files
     // The bundle's kube-proxy has the name of the official image, but only the programs for nftables.
