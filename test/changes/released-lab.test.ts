@@ -64,6 +64,8 @@ it.skipIf(!has('feb05c69'))('a hardened lab of feb05c69 keeps its Secrets, edits
     addons: { manifests: [writeManifest([...staying, object('ConfigMap', 'leaving')])] },
     machines: [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer', 'worker'])],
   })
+  // Otherwise the steps of its first run depend on what the cache has.
+  release('bundle', 'build', '--source', 'modules')
   release('up', file, '--source', 'modules')
   release('image', 'load', '--file', file, '--name', 'example.com/app:1', makeImage(lab.cwd).archive)
   await lab.ssh(file, 'cp-1', "echo '# by hand' >> /etc/haproxy/haproxy.cfg")
@@ -82,7 +84,9 @@ it.skipIf(!has('feb05c69'))('a hardened lab of feb05c69 keeps its Secrets, edits
   expect(await keys()).toBe(before)
 
   const events = eventsIn(journalOf(name, 'lab', lab.state))
-  const [first, ...later] = events.filter(({ verb, type }) => type === 'run.started' && verb === 'up').map(({ run }) => run)
+  const ups = events.filter(({ verb, type }) => type === 'run.started' && verb === 'up').map(({ run }) => run)
+  // The journal also has the runs of the test before.
+  const [first, ...later] = ups.slice(-3)
   const stepsIn = (runs: readonly string[]): string[] => events.flatMap(({ run, step }) => (step && runs.includes(run) ? [step] : []))
   expect(stepsIn([first])).toContain('control-plane/start/cp-1')
   expect(stepsIn([first]).filter((step) => !stepsIn(later).includes(step))).toEqual([])
