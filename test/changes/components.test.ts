@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { initText } from '../../src/config/init.js'
 import type { ApplyResult } from '../../src/operate/commands/apply.js'
 import type { Updated } from '../../src/operate/commands/update/update.js'
+import { recordPath } from '../../src/steps/edits/last-written.js'
 import { clusters } from '../lab/clusters.js'
 
 const name = 't-components'
@@ -64,8 +65,10 @@ describe('one component of a running cluster', () => {
 
     const manifest = '/etc/kubernetes/manifests/etcd.yaml'
     const restarted = 'until p=$(pidof etcd) && [ "$p" != "$old" ]; do sleep 0.2; done'
-    const change = `sed 's|dev/version: .*|dev/version: v1.0.0|' ${manifest} > /tmp/etcd.yaml; cat /tmp/etcd.yaml > ${manifest}`
-    await on('cp-2', `${record('etcd')}; old=$(pidof etcd); ${change}; ${restarted}`)
+    // With its record, because otherwise it is an edit by the owner, which stays.
+    const change = `sed -i 's|dev/version: .*|dev/version: v1.0.0|' ${manifest} ${recordPath(manifest)}`
+    const restart = `old=$(pidof etcd); systemctl stop kubelet; ${change}; kill $old; systemctl start kubelet; ${restarted}`
+    await on('cp-2', `${record('etcd')}; ${restart}`)
     while ((await run(['check', file])).exit !== 0);
     expect(await update('etcd')).toEqual(['cp-2 etcd v1.0.0'])
     expect(await on('cp-2', `cat ${manifest}`)).not.toContain('v1.0.0')
