@@ -64,11 +64,11 @@ describe('one component of a running cluster', () => {
     expect(await update('coredns')).toEqual(['cluster coredns v1.0.0'])
 
     const manifest = '/etc/kubernetes/manifests/etcd.yaml'
-    const restarted = 'until p=$(pidof etcd) && [ "$p" != "$old" ]; do sleep 0.2; done'
     // With its record, because otherwise it is an edit by the owner, which stays.
     const change = `sed -i 's|dev/version: .*|dev/version: v1.0.0|' ${manifest} ${recordPath(manifest)}`
-    const restart = `old=$(pidof etcd); systemctl stop kubelet; ${change}; kill $old; systemctl start kubelet; ${restarted}`
-    await on('cp-2', `${record('etcd')}; ${restart}`)
+    // The kubelet would wait minutes for an API server that has no etcd member before it starts the changed pod.
+    const stop = 'systemctl stop kubelet; kill -KILL $(pidof etcd kube-apiserver)'
+    await on('cp-2', `${record('etcd')}; ${stop}; ${change}; systemctl start kubelet`)
     while ((await run(['check', file])).exit !== 0);
     expect(await update('etcd')).toEqual(['cp-2 etcd v1.0.0'])
     expect(await on('cp-2', `cat ${manifest}`)).not.toContain('v1.0.0')
