@@ -54,7 +54,7 @@ describe('a cluster whose network plugin is a chart', () => {
   })
 
   it('gets the add-ons of quorate without a restart of its programs', async () => {
-    const programs = () => lab.ssh(name, 'cp-1', 'pidof kubelet containerd etcd kube-scheduler; stat -c %i /usr/local/bin/*')
+    const programs = () => lab.ssh(file({ charts }), 'cp-1', 'pidof kubelet containerd etcd kube-scheduler; stat -c %i /usr/local/bin/*')
     const before = await programs()
     await lab.ok(['up', file({ charts })], { env })
     expect(await programs()).toBe(before)

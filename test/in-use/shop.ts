@@ -39,7 +39,7 @@ export const clusterInUse = (name: string, spec: Record<string, unknown> = {}) =
 
   const inShop = (...args: string[]): string[] => ['kubectl', '--file', file, '--', '--namespace', 'shop', ...args]
   /** Runs kubectl in the namespace of the application, and returns its output. */
-  const shop = async (...args: string[]): Promise<string> => (await lab.ok(inShop(...args))).out
+  const shop = async (...args: string[]): Promise<string> => (await lab.kubectl(file, '--namespace', 'shop', ...args)).out
 
   const helm = async (...args: string[]): Promise<string> => {
     const kubeconfig = join(lab.cwd, 'kubeconfig')

@@ -5,7 +5,8 @@ import { stringify } from 'yaml'
 import type { CheckResult } from '../../src/model/check.js'
 import type { Role } from '../../src/model/cluster.js'
 import type { Event } from '../../src/model/event.js'
-import { type Ended, quorate, type RunOptions } from './quorate.js'
+import { kubectlCommand, sshCommand } from './direct.js'
+import { type Ended, quorate, type RunOptions, startProgram } from './quorate.js'
 import { labState } from './support.js'
 import { tracesOf } from './traces.js'
 
@@ -16,6 +17,11 @@ export const started =
     event.type === 'step.started' && event.step.startsWith(step)
 export const ids = (checks: readonly CheckResult[]): string[] => checks.map((one) => one.id)
 
+const succeeded = (args: readonly string[], ended: Ended): Ended => {
+  expect(ended.exit, `${args.join(' ')}\n${ended.out}\n${ended.err}`).toBe(0)
+  return ended
+}
+
 /**
  * Functions for a test file that runs quorate on clusters with these names. At the end of the file, even after a failure, they are removed
  * in this order. Names must be unique among all test files, because these run at the same time.
@@ -24,11 +30,9 @@ export const clusters = (...names: string[]) => {
   const { root: state, clean } = labState(...names)
   const cwd = mkdtempSync(join(state, 'files-'))
   const run = (args: readonly string[], more: Partial<RunOptions> = {}): Promise<Ended> => quorate(args, { state, cwd, ...more }).ended
-  const ok = async (args: readonly string[], more: Partial<RunOptions> = {}): Promise<Ended> => {
-    const ended = await run(args, more)
-    expect(ended.exit, `${args.join(' ')}\n${ended.out}\n${ended.err}`).toBe(0)
-    return ended
-  }
+  const ok = async (args: readonly string[], more: Partial<RunOptions> = {}): Promise<Ended> => succeeded(args, await run(args, more))
+  const direct = async (command: readonly string[], args: readonly string[]): Promise<Ended> =>
+    succeeded(args, await startProgram([...command, ...args], { state, cwd }).ended)
   afterAll(async () => {
     for (const name of names) await run(['down', name])
     await clean()
@@ -78,8 +82,9 @@ export const clusters = (...names: string[]) => {
       await settled(path)
       return checks
     },
-    kubectl: (path: string, ...args: string[]): Promise<Ended> => ok(['kubectl', '--file', path, '--', ...args]),
-    ssh: async (path: string, name: string, script: string): Promise<string> => (await ok(['ssh', '--file', path, name, script])).out,
+    kubectl: async (path: string, ...args: string[]): Promise<Ended> => direct(await kubectlCommand(state, path), args),
+    ssh: async (path: string, name: string, script: string): Promise<string> =>
+      (await direct(await sshCommand(state, path, name), [script])).out,
     down: async (name: string): Promise<void> => {
       await ok(['down', name])
       expect(tracesOf(name, state)).toEqual([])

@@ -29,14 +29,14 @@ export interface RunOptions {
   env?: Readonly<Record<string, string>>
 }
 
-/** Runs the command like a user, in a separate folder. It is killed after the time limit (default 15 minutes). */
-export const quorate = (
-  args: readonly string[],
+/** Runs a program in a separate folder. It is killed after the time limit (default 15 minutes). */
+export const startProgram = (
+  argv: readonly string[],
   { state, cwd, onEvent, limitMs = 900_000, prefix = [], env: more = {} }: RunOptions,
 ): Running => {
   const startedMs = performance.now()
   const env = { ...process.env, QUORATE_STATE: state, NO_COLOR: '1', ...more }
-  const [program = '', ...rest] = [...prefix, process.execPath, main, ...args]
+  const [program = '', ...rest] = [...prefix, ...argv]
   const child = spawn(program, rest, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] })
   let [out, err] = ['', '']
   child.stderr.on('data', (chunk: Buffer) => {
@@ -64,3 +64,6 @@ export const quorate = (
   }
   return running
 }
+
+/** Runs the command like a user. */
+export const quorate = (args: readonly string[], options: RunOptions): Running => startProgram([process.execPath, main, ...args], options)
