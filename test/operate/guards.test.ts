@@ -160,6 +160,12 @@ describe.each([apply, reboot('w-1')])('the effects of a plan: $kind', (intent) =
   })
 })
 
+it('a reboot that continues waits for the pods that it has ended itself, but not for one that failed before it', () => {
+  const checks = [fails('workload/pods', 'w-1')]
+  expect(excusesOf(baselineOf(reboot('w-1'), { checks, emptied: ['w-1'] })).claims).toEqual({})
+  expect(excusesOf(baselineOf(reboot('w-1'), { checks, emptied: [] })).claims).toEqual({ 'workload/pods': ['w-1'] })
+})
+
 describe('the reboot of an etcd member while another one is down', () => {
   const added = [4, 5].map((n) => machine(`cp-${n}`, 20 + n, 'a', ['control-plane', 'etcd']))
   const five = { ...demo, machines: [...demo.machines, ...added] }

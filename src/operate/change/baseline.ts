@@ -1,4 +1,7 @@
 import { confirmCluster } from '../../check/run-checks.js'
+import { askApiServer } from '../../drain/access.js'
+import type { Node } from '../../drain/cordon.js'
+import { keepsDaemonPodsAway } from '../../drain/daemon-pods.js'
 import { isSilence } from '../../machine/ssh-errors.js'
 import type { CheckResult } from '../../model/check.js'
 import { type Cluster, controlPlanes, type MachineSpec, sameMachine, withoutMachines } from '../../model/cluster.js'
@@ -14,6 +17,8 @@ export interface Baseline extends Identified {
   absent: readonly string[]
   /** The necessary checks of the running cluster, without absent workers. Empty if it does not run. */
   checks: readonly CheckResult[]
+  /** For a command that stops machines: the nodes that an interrupted one keeps free of pods. Their failures are quorate's own. */
+  emptied?: readonly string[]
 }
 
 export const isOnlyWorker = ({ roles }: MachineSpec): boolean => roles.every((role) => role === 'worker')
@@ -48,6 +53,13 @@ export const checksWithout = async (session: Session, absent: readonly string[],
 /** The claims that hold without anything that quorate installs. */
 const ofAnyCluster = ['machines', 'etcd', 'control-plane', 'endpoint/answers', 'nodes/ready']
 
+const emptiedNodes = async ({ ctx }: Session): Promise<string[]> => {
+  // Without an API server, the checks have failed for that reason.
+  if (!(await ctx.api(1500))) return []
+  const { items } = await askApiServer(ctx, (client) => client.list<Node>('/api/v1/nodes'))
+  return items.filter(keepsDaemonPodsAway).map(({ metadata }) => metadata.name)
+}
+
 /** `session` opens the running cluster. */
 export const observeBaseline = async (identified: Identified, session: () => Promise<Session>): Promise<Baseline> => {
   const [running] = identified.files
@@ -55,15 +67,10 @@ export const observeBaseline = async (identified: Identified, session: () => Pro
   const isObserved = running !== undefined && isCompared(identified) && mayServe(running, unreachableOf(identified))
   if (!isObserved) return { ...identified, absent, checks: [] }
   const opened = await session()
-  return {
-    ...identified,
-    absent,
-    checks: await checksWithout(
-      { ...opened, fleet: failingFast(opened.fleet, identified) },
-      absent,
-      isUnfinished(identified.takeover) ? ofAnyCluster : undefined,
-    ),
-  }
+  const only = isUnfinished(identified.takeover) ? ofAnyCluster : undefined
+  const checks = await checksWithout({ ...opened, fleet: failingFast(opened.fleet, identified) }, absent, only)
+  const mayContinue = identified.intent.stops !== undefined && failuresOf({ checks }).length > 0
+  return { ...identified, absent, checks, ...(mayContinue ? { emptied: await emptiedNodes(opened) } : {}) }
 }
 
 export const failuresOf = ({ checks }: Pick<Baseline, 'checks'>): CheckResult[] => checks.filter(({ verdict }) => verdict !== 'True')

@@ -19,11 +19,12 @@ const forApply = (baseline: Baseline): Excused => {
 
 /** Maintenance repairs only the machines that it changes. What the cluster needs in order to do without one of them is never excused. */
 const forMaintenance = (baseline: Baseline): Excused => {
-  const { cluster, intent, owners, absent } = baseline
+  const { cluster, intent, owners, absent, emptied = [] } = baseline
   const named = intent.stops ?? intent.machines ?? cluster.machines.map(({ name }) => name)
   // Kubernetes reports a node whose kubelet has stopped only after some time.
   const idle = cluster.machines.filter((machine) => isOnlyWorker(machine) && owners.get(machine.name)?.kubeletRuns === false)
-  const down = [...impairedOf(baseline, ['nodes/ready', ...functions.flatMap(({ claims }) => claims)]), ...idle.map(({ name }) => name)]
+  const impaired = impairedOf(baseline, ['nodes/ready', ...functions.flatMap(({ claims }) => claims)])
+  const down = [...impaired, ...idle.map(({ name }) => name), ...emptied]
   const repaired = intent.repairs ? down.filter((name) => !absent.includes(name)).filter((name) => named.includes(name)) : []
   const needed = (intent.repairs ? named : []).flatMap((name) => lostWithout(baseline, name)).flatMap(({ claims }) => claims)
   const isExcused = ({ id, machines = [] }: CheckResult): boolean =>
