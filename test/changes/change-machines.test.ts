@@ -157,6 +157,28 @@ describe('machines of a cluster in service', () => {
     await settled(file)
   })
 
+  it('are not removed if the cluster needs them', async () => {
+    const before = readFileSync(file, 'utf8')
+    for (const [names, code] of [
+      [['cp-1'], 'Q4082'],
+      [['cp-1', 'cp-2', 'cp-3'], 'Q4081'],
+      [['w-1', 'w-2'], 'Q4081'],
+    ] as const) {
+      const refused = await run(['machine', 'remove', ...names, '--file', file])
+      expect([refused.exit, refused.err]).toEqual([2, expect.stringContaining(code)])
+    }
+    expect(readFileSync(file, 'utf8')).toBe(before)
+  })
+
+  it('leave until one control plane is left, which keeps all data', async () => {
+    await killedAt(['machine', 'remove', 'cp-1', 'cp-2', '--file', file], started('leave/retire'))
+    await ok(['machine', 'remove', 'cp-1', 'cp-2', '--file', file])
+    const members = JSON.parse((await ok(['etcd', 'status', file, '-o', 'json'])).out) as { member: string; role: string }[]
+    expect(members).toMatchObject([{ member: 'cp-3', role: 'leader' }])
+    expect(await nodesOfPods()).toHaveLength(2)
+    await settled(file)
+  })
+
   it('are added and removed by commands that edit the file', async () => {
     const before = readFileSync(file, 'utf8')
     const add = ['machine', 'add', 'w-3', '--file', file]
@@ -201,28 +223,6 @@ describe('machines of a cluster in service', () => {
     expect(exit, err).toBe(0)
     expect(parts.map((part) => [...part].sort())).toEqual([first && open(first), open(then)].map((part) => part?.sort()))
     expect((await kubectl(file, 'get', 'nodes', '-o', 'name')).out.match(/w-\d/g)).toEqual(['w-2', 'w-4'])
-  })
-
-  it('are not removed if the cluster needs them', async () => {
-    const before = readFileSync(file, 'utf8')
-    for (const [names, code] of [
-      [['cp-1'], 'Q4082'],
-      [['cp-1', 'cp-2', 'cp-3'], 'Q4081'],
-      [['w-2', 'w-4'], 'Q4081'],
-    ] as const) {
-      const refused = await run(['machine', 'remove', ...names, '--file', file])
-      expect([refused.exit, refused.err]).toEqual([2, expect.stringContaining(code)])
-    }
-    expect(readFileSync(file, 'utf8')).toBe(before)
-  })
-
-  it('leave until one control plane is left, which keeps all data', async () => {
-    await killedAt(['machine', 'remove', 'cp-1', 'cp-2', '--file', file], started('leave/retire'))
-    await ok(['machine', 'remove', 'cp-1', 'cp-2', '--file', file])
-    const members = JSON.parse((await ok(['etcd', 'status', file, '-o', 'json'])).out) as { member: string; role: string }[]
-    expect(members).toMatchObject([{ member: 'cp-3', role: 'leader' }])
-    expect(await nodesOfPods()).toHaveLength(2)
-    await settled(file)
   })
 
   it('leave nothing', () => down(name))
