@@ -50,10 +50,10 @@ const charts = [{ name: 'network', namespace: 'kube-system', path: 'network', va
 describe('a cluster whose network plugin is a chart', () => {
   it('comes up', async () => {
     writeChart()
-    await lab.ok(['up', file({ charts, localStorage: false, metricsServer: false })], { env })
+    await lab.ok(['up', file({ charts, metricsServer: false })], { env })
   })
 
-  it('gets the add-ons of quorate without a restart of its programs', async () => {
+  it('gets another add-on of quorate without a restart of its programs', async () => {
     const programs = () => lab.ssh(file({ charts }), 'cp-1', 'pidof kubelet containerd etcd kube-scheduler; stat -c %i /usr/local/bin/*')
     const before = await programs()
     await lab.ok(['up', file({ charts })], { env })
