@@ -1,3 +1,4 @@
+import { memo } from '../base/memo.js'
 import { pinsDir, readPins, select } from './pins.js'
 import { contentKey } from './ready.js'
 import { sameProgramsAs } from './same-programs.js'
@@ -6,17 +7,9 @@ import { optionalNames } from './wanted.js'
 const subsetsOf = (names: readonly string[]): string[][] =>
   names.reduce<string[][]>((subsets, name) => subsets.flatMap((subset) => [subset, [...subset, name]]), [[]])
 
-const calculate = async (kubernetesVersion: string): Promise<string[]> => {
+/** The digests of all bundles for this version whose common programs are the same. They differ in optional parts or in the tags of images. */
+export const digestsWithSameBuilds = memo(async (kubernetesVersion: string): Promise<string[]> => {
   const pins = await readPins(kubernetesVersion)
   const digests = await Promise.all(subsetsOf(optionalNames).map((optional) => contentKey(select(pins, { optional }), pinsDir)))
   return digests.flatMap((digest) => [digest, sameProgramsAs[digest] ?? []].flat())
-}
-
-const calculated = new Map<string, Promise<string[]>>()
-
-/** The digests of all bundles for this version whose common programs are the same. They differ in optional parts or in the tags of images. */
-export const digestsWithSameBuilds = (kubernetesVersion: string): Promise<string[]> => {
-  const digests = calculated.get(kubernetesVersion) ?? calculate(kubernetesVersion)
-  calculated.set(kubernetesVersion, digests)
-  return digests
-}
+})

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { availableParallelism, cpus } from 'node:os'
+import { memo } from '../../base/memo.js'
 import { pemBlocks } from '../../base/pem.js'
 import { sha256 } from '../../base/sha256.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
@@ -24,7 +25,6 @@ import { type Access, issueCredentials, openAccess } from './access.js'
 import { formerBalancers } from './former-balancers.js'
 import { openHost } from './host.js'
 import { interfaceOf } from './interface.js'
-import { memo } from './memo.js'
 import type { Target } from './place.js'
 
 export interface SessionOptions extends Permissions {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { memo } from '../../src/operate/access/memo.js'
+import { memo } from '../../src/base/memo.js'
 
 const counted = (): { ask: (key: string) => Promise<number>; asked: string[] } => {
   const asked: string[] = []
