@@ -1,8 +1,4 @@
 /** The only tests that may be skipped in continuous integration, by the start of "FILE > TEST". `.ci/run` reaches none of them. */
 export const expectedSkips = [
-  {
-    start: 'test/vm/hosts.test.ts > hosts with a kernel of their own confine pods',
-    reason: 'only a run that asks for AppArmor or SELinux has such a module',
-  },
   { start: 'test/changes/released-lab.test.ts', reason: 'a shallow clone does not have the commit of the release' },
 ]

@@ -12,7 +12,7 @@ import { inNetwork } from './network.js'
 export type Machine = { use: 'lab'; slowdown: number } | { use: 'host'; card: number }
 
 /** Parameters of the kernel. SELinux only warns by default. */
-const securityParameters = security ? [`security=${security}`, ...(security === 'selinux' ? ['selinux=1', 'enforcing=1'] : [])] : []
+const securityParameters = [`security=${security}`, ...(security === 'selinux' ? ['selinux=1', 'enforcing=1'] : [])]
 
 const macOf = (card: number): string => `52:54:00:00:00:0${card}`
 const memoryOf = ({ use }: Machine): string => (use === 'lab' ? '6G' : '4G')

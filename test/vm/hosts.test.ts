@@ -168,7 +168,7 @@ cat /etc/ssh/ssh_host_ed25519_key.pub`
     await page()
   }, 900_000)
 
-  it.runIf(security)('confine pods with their security module, which denies nothing else', async () => {
+  it('confine pods with their security module, which denies nothing else', async () => {
     const [cp1] = machines
     const label = cp1 && (await sh(cp1, 'cat /proc/$(pgrep -xo kube-apiserver)/attr/current'))
     if (security === 'apparmor') expect(label).toBe('cri-containerd.apparmor.d (enforce)\n')

@@ -16,9 +16,9 @@ const run = (script: string, args: readonly string[]): void => {
 /** Installs Debian packages on this computer. */
 export const installPackages = (...packages: string[]): void => run('"$@"', [packageFile('scripts/install-packages'), ...packages])
 
-/** The Debian release of the machines, and the security module of their kernel: apparmor, selinux, or by default that of the kernel. */
+/** The Debian release of the machines, and the security module of their kernel: apparmor, as in Debian, or selinux. */
 const release = process.env.QUORATE_VM_DEBIAN ?? 'trixie'
-export const security = process.env.QUORATE_VM_SECURITY
+export const security = process.env.QUORATE_VM_SECURITY ?? 'apparmor'
 const selinux = security === 'selinux' ? ['selinux-basics', 'selinux-policy-default'] : []
 
 /** Debian installs AppArmor by default. */

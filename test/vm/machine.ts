@@ -78,12 +78,10 @@ export const startMachine = async (kernel: Kernel, machine: Machine): Promise<Vi
     const [exit, output = ''] = (await lines()).split(' ')
     return { exit: Number(exit), output: Buffer.from(output, 'base64').toString('utf8') }
   }
-  if (security) {
-    const { output } = await sh('cat /sys/kernel/security/lsm')
-    if (!output.includes(security)) {
-      await remove()
-      throw new Error(`the kernel does not use ${security}: ${output}`)
-    }
+  const { output: modules } = await sh('cat /sys/kernel/security/lsm')
+  if (!modules.includes(security)) {
+    await remove()
+    throw new Error(`the kernel does not use ${security}: ${modules}`)
   }
   return { sh, remove }
 }
