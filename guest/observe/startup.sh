@@ -1,7 +1,7 @@
 #!/bin/sh
 # Finds what would fail at the next boot of this machine, and programs that do not run what their files say. Runs over SSH and changes nothing.
 # Prints `boot TEXT` and `stale TEXT` for each finding, `manifest PATH BASE64` for each static pod, `process BASE64` with the arguments of each
-# program of the control plane, `image NAME` for each image, and `end`.
+# program of the control plane, `renewing` while the machine renews its certificates, `image NAME` for each image, and `end`.
 #   enabled  units that must start at boot
 #   wanted   units that those start
 #   files    files that must exist
@@ -72,6 +72,7 @@ if has kubelet; then
   echo "kubelet $(base64 -w0 /var/lib/kubelet/config.yaml)"
   # The kubelet reads every file whose name does not begin with a dot.
   for file in /etc/kubernetes/manifests/*; do [ ! -f "$file" ] || echo "manifest $(head -c 100000 "$file" | base64 -w0) $file"; done
+  [ "$(systemctl show --value --property=SubState quorate-certificates.service)" != start ] || echo renewing
   grep -lxE 'etcd|kube-apiserver|kube-controller|kube-scheduler' /proc/[0-9]*/comm | while read -r file; do
     echo "process $(base64 -w0 "${file%comm}cmdline")"
   done

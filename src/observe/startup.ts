@@ -111,6 +111,9 @@ const networkFindings = (networks: readonly string[], installed: readonly string
     return missing.length > 0 ? [`new pods use ${path.join(' ')}, but /opt/cni/bin lacks ${missing.join(', ')}`] : []
   })
 
+/** The renewal of certificates ends them, and waits up to two minutes for their return (guest/steps/reload-kubeconfigs.sh). */
+const restartedByRenewal = ['kube-controller-manager', 'kube-scheduler']
+
 /** Parses the output of the script. Static pods of the owner are not judged. */
 export const parseStartup = (cluster: Cluster, machine: MachineSpec, text: string): StartupFacts => {
   const lines = text.split('\n')
@@ -142,6 +145,7 @@ export const parseStartup = (cluster: Cluster, machine: MachineSpec, text: strin
     const wanted = [container.command ?? [], container.args ?? []].flat().map(String)
     if (processes.some((process) => runs(process, wanted))) continue
     const isRunning = processes.some(([program]) => program?.split('/').at(-1) === name)
+    if (!isRunning && lines.includes('renewing') && restartedByRenewal.includes(name)) continue
     stale.push(isRunning ? `${name} runs with other arguments than ${path}` : `${name} is not running`)
   }
   // Without any image, containerd has not answered.

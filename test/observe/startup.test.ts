@@ -36,6 +36,8 @@ it.each([
   ['a missing manifest', /kube-scheduler.yaml is missing$/, manifest(scheduler)],
   ['an invalid manifest', /is not valid$/, manifest(scheduler), `manifest ${base64('a: [')} /etc/kubernetes/manifests/${scheduler}.yaml`],
   ['a standby that is down', /^kube-scheduler is not running$/, process(scheduler, '--a=1')],
+  ['nothing in a restart for renewed certificates', /^$/, process(scheduler, '--a=1'), 'renewing'],
+  ['an API server that is down meanwhile', /^kube-apiserver is not running$/, process(names[0], '--a=1'), 'renewing'],
   ['an old process', /runs with other arguments/, process(scheduler, '--a=1'), process(scheduler, '--a=2')],
   ['a missing image', /^the image \S+pause\S+ is missing$/, `image ${pauseImage}`],
   ['an invalid configuration of the kubelet', /config.yaml is not valid/, '', `kubelet ${base64('kind: [')}`],

@@ -10,7 +10,7 @@ process.env.QUORATE_CERTIFICATE_LIFE = String(yearS)
 const years = Number(process.env.QUORATE_TEST_YEARS ?? 10)
 
 const name = 't-years'
-const { file, ok, run, kubectl } = clusters(name)
+const { file, ok, run, kubectl, ssh } = clusters(name)
 const path = file(name, {
   machines: [...[1, 2, 3].map((n) => machine(`m-${n}`, 20 + n, ['control-plane', 'etcd', 'balancer'])), machine('w-1', 31, ['worker'])],
 })
@@ -34,6 +34,12 @@ const clientOf = async (): Promise<() => Promise<number>> => {
       sent.on('error', reject).on('timeout', () => sent.destroy(new Error('no answer within 5 s')))
       sent.end(JSON.stringify({ data: { count: String(++count) } }))
     })
+}
+
+/** They tell a slow disk or an election from a rejected certificate. */
+const etcdWarnings = async (): Promise<string> => {
+  const script = `cat /var/log/pods/kube-system_etcd-*/etcd/*.log | grep -E '"level":"(warn|error)"|elected leader' | tail -n 6 | cut -c1-400`
+  return (await Promise.all(['m-1', 'm-2', 'm-3'].map(async (machine) => `${machine}:\n${await ssh(path, machine, script)}`))).join('')
 }
 
 it(
@@ -63,7 +69,7 @@ it(
     const look = async (): Promise<void> => {
       while (Date.now() < endMs) {
         const { exit, out } = await run(['check', path])
-        if (exit !== 0) checks.push(`${new Date().toISOString()}\n${out}`)
+        if (exit !== 0) checks.push(`${new Date().toISOString()}\n${out}${await etcdWarnings()}`)
         await sleep(20_000)
       }
     }
