@@ -7,7 +7,7 @@ import { packageFile } from '../../src/package.js'
 import { quorate } from '../lab/quorate.js'
 import { security } from './image.js'
 import { findKernel } from './kernel.js'
-import { denials, startMachine, type VirtualMachine } from './machine.js'
+import { denials, hostTiming, startMachine, type VirtualMachine } from './machine.js'
 import { inNetwork, makeNetwork, removeNetwork } from './network.js'
 
 const kernel = findKernel()
@@ -135,10 +135,8 @@ cat /etc/ssh/ssh_host_ed25519_key.pub`
     }
     writeFileSync(join(cwd, 'known_hosts'), known.join(''))
     const single = readFileSync(packageFile('examples/single.yaml'), 'utf8')
-    writeFileSync(
-      file,
-      single.replace('  machines:\n', '  ssh: { user: root, identityFile: key, knownHostsFile: known_hosts }\n  machines:\n'),
-    )
+    const ssh = '{ user: root, identityFile: key, knownHostsFile: known_hosts }'
+    writeFileSync(file, single.replace('  machines:\n', `  timing: ${hostTiming}\n  ssh: ${ssh}\n  machines:\n`))
   }, 900_000)
   afterAll(async () => {
     for (const machine of machines) await machine.remove()

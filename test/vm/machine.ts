@@ -28,6 +28,12 @@ const raiseMappings = (): void => {
   if (Number(readFileSync(path, 'utf8')) < 1_048_576) writeFileSync(path, '1048576')
 }
 
+/**
+ * A host runs in real time on one slow processor, and preflight says so. With the profile `fast`, its controller manager loses its lease at
+ * every start.
+ */
+export const hostTiming = 'wide-area'
+
 /** Allows for an emulator on a busy computer. */
 const bootMs = 600_000
 

@@ -6,7 +6,7 @@ import { stringify } from 'yaml'
 import { runProcess } from '../../src/machine/process.js'
 import { quorate } from '../lab/quorate.js'
 import { findKernel } from './kernel.js'
-import { startMachine, type VirtualMachine } from './machine.js'
+import { hostTiming, startMachine, type VirtualMachine } from './machine.js'
 import { inNetwork, makeNetwork, removeNetwork } from './network.js'
 
 const kernel = findKernel()
@@ -30,6 +30,7 @@ describe.skipIf(!kernel || kernel.kind === 'emulated')('addons.networkPolicies o
     const spec = {
       endpoint: { address: '10.99.0.10' },
       ssh: { user: 'root', identityFile: 'key', knownHostsFile: 'known_hosts' },
+      timing: hostTiming,
       security: { profile: 'hardened' },
       addons: { networkPolicies },
       machines: [{ name: 'cp-1', address, roles: ['control-plane', 'etcd', 'balancer', 'worker'] }],
