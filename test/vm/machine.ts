@@ -73,6 +73,8 @@ export const startMachine = async (kernel: Kernel, machine: Machine): Promise<Vi
   const timer = setTimeout(() => child.kill('SIGKILL'), bootMs)
   try {
     while ((await lines()) !== 'ready');
+    // The machine has opened its disks. Without their names, tests that are killed leave none behind.
+    for (const disk of ['root', 'quorate']) rmSync(`${dir}/${disk}`, { force: true })
   } catch (error) {
     await remove()
     throw error
