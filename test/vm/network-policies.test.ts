@@ -24,6 +24,7 @@ const policy = {
 describe.skipIf(!kernel || kernel.kind === 'emulated')('addons.networkPolicies on a hardened host', () => {
   const cwd = mkdtempSync(join(tmpdir(), 'quorate-vm-policies-'))
   const file = join(cwd, 'cluster.yaml')
+  const state = join(cwd, 'state')
   let machine: VirtualMachine
   let server: string
   const run = async (networkPolicies: boolean, verb: string, ...args: string[]) => {
@@ -36,7 +37,8 @@ describe.skipIf(!kernel || kernel.kind === 'emulated')('addons.networkPolicies o
       machines: [{ name: 'cp-1', address, roles: ['control-plane', 'etcd', 'balancer', 'worker'] }],
     }
     writeFileSync(file, stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name: 'single' }, spec }))
-    const { exit, out, err } = await quorate([verb, file, '--plain', ...args], { state: join(cwd, 'state'), cwd, prefix: inNetwork }).ended
+    const words = [verb, file, '--plain', '--source', 'modules', ...args]
+    const { exit, out, err } = await quorate(words, { state, cwd, prefix: inNetwork }).ended
     console.log(`$ quorate ${verb} ${args.join(' ')}\n${out}${err}`)
     return { exit, said: out + err }
   }
@@ -53,6 +55,12 @@ curl -s -m 5 http://${server}:8080/hostname || echo "status $?"`)
   const enforced = ['server', 'status 28']
   const soon = { timeout: 240_000, interval: 1000 }
 
+  // The network of the machine has no way to a Go proxy, so the add-on is compiled outside of it.
+  beforeAll(async () => {
+    const build = ['bundle', 'build', '--with', 'network-policies', '--source', 'modules', '--plain']
+    const { exit, out, err } = await quorate(build, { state, cwd, limitMs: 1_800_000 }).ended
+    expect(exit, out + err).toBe(0)
+  }, 1_800_000)
   beforeAll(async () => {
     if (!kernel) return
     makeNetwork('10.99.0.254/24', 1, kernel)
