@@ -15,7 +15,7 @@ import { ApiServer } from '../client/support/api-server.js'
 import { EtcdCluster } from '../client/support/etcd-cluster.js'
 import { demo } from '../demo.js'
 import { findHelm } from '../in-use/helm.js'
-import { contextOn, failureOf, objects } from '../steps/support/addons.js'
+import { contextOn, failureOf, objects } from './support/addons.js'
 
 describe('charts, with the real helm and a real API server without controllers', () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-charts-'))
