@@ -20,6 +20,21 @@ describe('check', () => {
     expect(await failures()).toEqual({})
   })
 
+  it('names the programs and images that somebody has removed, and passes after up has restored them', async () => {
+    await ssh(file, 'w-1', 'ctr -n k8s.io images ls -q | grep kube-proxy | xargs ctr -n k8s.io images rm')
+    await ssh(file, 'w-2', 'rm /usr/local/bin/kubelet /opt/cni/bin/ptp')
+    expect((await failures())['machines/startup']).toMatch(/w-1: the image of kube-proxy.*w-2: \S+kubelet is missing.*lacks ptp/)
+    await ok(['up', file])
+    expect(await failures()).toEqual({})
+  })
+
+  it('prevents the reboot of a machine whose data is on a disk that was mounted by hand', async () => {
+    await ssh(file, 'w-1', 'mount --bind /opt/cni /opt/cni')
+    const { out, err } = await run(['machine', 'reboot', 'w-1', file])
+    expect(out + err).toContain('neither /etc/fstab nor a unit mounts at /opt/cni')
+    await ssh(file, 'w-1', 'mountpoint /opt/cni && umount /opt/cni')
+  })
+
   it('passes after what an owner may do', async () => {
     await kubectl(file, 'create', 'quota', 'none', '-n', 'quorate-system', '--hard=pods=0')
     await kubectl(file, 'scale', 'deployment/coredns', '-n', 'kube-system', '--replicas=1')
