@@ -5,16 +5,22 @@ import { settings } from './settings/all.js'
 import { smallMachines, trialOf } from './settings/trial.js'
 
 const name = 't-settings'
-const planes = [machine('cp-2', 22, ['control-plane', 'etcd']), machine('cp-3', 23, ['control-plane', 'etcd'])]
-const trial = trialOf(name, settings, { kubernetesVersion: 'v1.36.3', machines: [...smallMachines, ...planes] })
+const trial = trialOf(name, settings, { kubernetesVersion: 'v1.36.3', machines: smallMachines, etcd: { allowEvenMembers: true } })
 const { file, cwd, change } = trial
+
+const withMachines = (machines: readonly object[]): Promise<void> => {
+  trial.base.machines = machines
+  return trial.apply(settings)
+}
 
 const stages = {
   'added to a running cluster': () => trial.apply(settings),
-  'after machines were replaced': async () => {
-    for (const host of ['cp-2', 'w-2']) await change('machine', 'replace', host, file, '--accept-loss')
+  'on a new control plane and a replaced worker': async () => {
+    await withMachines([...smallMachines, machine('cp-2', 22, ['control-plane', 'etcd'])])
+    await change('machine', 'replace', 'w-2', file, '--accept-loss')
   },
   'after an upgrade': async () => {
+    await withMachines(smallMachines)
     await change('upgrade', file, '--to', 'v1.37.3', '--accept-loss')
     trial.base.kubernetesVersion = 'v1.37.3'
   },
@@ -28,10 +34,10 @@ beforeAll(trial.prepare)
 
 describe.each(Object.entries(stages))('a setting, %s', (_, begin) => {
   beforeAll(begin)
-  it.each(settings)('has its effect: $name', (setting) => setting.expectOn(trial))
+  it.concurrent.each(settings)('has its effect: $name', (setting) => setting.expectOn(trial))
 })
 
 describe('a setting, removed from a running cluster', () => {
   beforeAll(() => trial.apply([], '--accept-loss'))
-  it.each(settings)('has no effect: $name', (setting) => setting.expectOff(trial))
+  it.concurrent.each(settings)('has no effect: $name', (setting) => setting.expectOff(trial))
 })

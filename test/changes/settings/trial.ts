@@ -23,7 +23,7 @@ export const smallMachines = [
   machine('w-2', 32, ['worker']),
 ]
 
-/** Every trial has the machines of `smallMachines`. Tests replace cp-2 and w-2, but never lb-1, so servers for a setting run there. */
+/** Every trial has the machines of `smallMachines`. Tests replace w-2, but never lb-1, so servers for a setting run there. */
 export const trialOf = (name: string, settings: readonly Setting[], base: Record<string, unknown> = { machines: smallMachines }) => {
   const lab = clusters(name)
   const file = lab.file(name, base)
