@@ -2,7 +2,7 @@
 import { projectOf } from './projects.mjs'
 
 /** They upgrade from the minor version before, which has to be compiled. */
-const upgradeFiles = ['hosted', 'in-use-upgrade', 'metrics', 'settings', 'upgrade'].map((name) => `test/changes/${name}.test.ts`)
+const upgradeFiles = ['hosted', 'in-use-upgrade', 'metrics', 'settings'].map((name) => `test/changes/${name}.test.ts`)
 
 /** Debian packages that tests use on this computer. quorate installs those that it needs itself. */
 const tools = [

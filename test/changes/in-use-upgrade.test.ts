@@ -1,13 +1,15 @@
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { knownVersions } from '../../src/config/versions.js'
 import { clusterInUse } from '../in-use/shop.js'
+import { started } from '../lab/clusters.js'
 import { accessOf, startKeptWriters, writerNames } from '../lab/kept-writers.js'
 
 // The stage old-bundle has built the earlier version.
 const [from = '', to = ''] = knownVersions.slice(-2)
 const name = 't-in-use-up'
-const { file, state, up, run, ssh, kubectl, shop, expectWorking, settled, down } = clusterInUse(name, { kubernetesVersion: from })
+const { file, state, up, ok, run, killedAt, ssh, kubectl, shop, expectWorking, settled, down } = clusterInUse(name, { kubernetesVersion: from })
 
 const get = async (...args) => (await kubectl(file, ...args)).out.trim()
 const versions = async () => [
@@ -43,8 +45,14 @@ const startVisitor = async () => {
   return { stop: async () => (await ssh(file, 'cp-1', 'kill -- -$(cat visitor); cat visits')).trim().split('\n') }
 }
 
-/** Runs a command while clients use the application and write to the API. */
-const expectUnnoticed = async (...args) => {
+/** The second control plane has begun to change, so the versions differ. */
+const atSecondControlPlane = () => {
+  let count = 0
+  return (event) => started('control-plane/start/')(event) && ++count === 2
+}
+
+/** Runs a command while clients use the application and write to the API. `before` runs while they already do. */
+const expectUnnoticed = async (args, before = async () => {}) => {
   const steps = new Set()
   const onEvent = ({ type, step }) => {
     if (type === 'step.started') steps.add(step)
@@ -52,6 +60,7 @@ const expectUnnoticed = async (...args) => {
   }
   const visitor = await startVisitor()
   const writers = startKeptWriters(accessOf(join(state, 'labs', name, 'cluster', 'kubeconfig'), token), () => [...steps].join(' '))
+  await before()
   const { exit, out, err } = await run([...args, '-o', 'events'], { onEvent })
   const [written, visits] = await Promise.all([writers.stop(), visitor.stop()])
   expect(exit, out.slice(-3000) + err).toBe(0)
@@ -60,6 +69,7 @@ const expectUnnoticed = async (...args) => {
   expect.soft(visits.filter((line) => line !== 'ok')).toEqual([])
   await expectWorking()
   await expectEdits()
+  return out.split('\n').flatMap((line) => (line.startsWith('{') ? [JSON.parse(line)] : []))
 }
 
 describe('a cluster with an application, under load', () => {
@@ -69,14 +79,22 @@ describe('a cluster with an application, under load', () => {
     expect(await versions()).toEqual([from])
   })
 
-  it('is upgraded', async () => {
-    await expectUnnoticed('upgrade', file, '--accept-loss')
+  it('is upgraded, also if the command is killed while it changes the second control plane', async () => {
+    const upgrade = ['upgrade', file, '--accept-loss']
+    const events = await expectUnnoticed(upgrade, async () => {
+      await killedAt(upgrade, atSecondControlPlane())
+      expect(readFileSync(file, 'utf8')).toContain(`kubernetesVersion: ${to}`)
+      expect(await versions()).toContain(from)
+    })
+    const { clients } = events.find(({ type }) => type === 'clients.measured')
+    expect(clients.find((client) => client.name === 'new connection, one retry').requests).toBeGreaterThan(100)
     expect(await versions()).toEqual([to])
+    await ok(['check', file])
   })
 
   it('gets new certificate authorities', async () => {
     const before = await authority()
-    await expectUnnoticed('certs', 'rotate-ca', file, '--yes', name)
+    await expectUnnoticed(['certs', 'rotate-ca', file, '--yes', name])
     expect(await authority()).not.toContain(before)
   })
 

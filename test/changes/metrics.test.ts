@@ -1,4 +1,4 @@
-import { statSync } from 'node:fs'
+import { readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { loadClusterFile } from '../../src/config/load.js'
@@ -12,7 +12,7 @@ import { startMonitoring } from '../monitoring/programs.js'
 // The stage old-bundle has built the earlier version.
 const [from = '', to = ''] = knownVersions.slice(-2)
 const name = 't-metrics'
-const { cwd, state, file, ok, ssh, kubectl, down } = clusters(name)
+const { cwd, state, file, ok, run, ssh, kubectl, down } = clusters(name)
 const folder = '/var/backups/cluster'
 const planes = ['cp-1', 'cp-2', 'cp-3']
 const path = file(name, {
@@ -142,8 +142,18 @@ describe('Prometheus and Alertmanager with the files of quorate metrics config',
 
   it('have evaluated each rule without an error', () => expect(monitoring.failedRules()).toEqual([]))
 
-  it('are removed with the lab', async () => {
+})
+
+describe('the upgraded cluster', () => {
+  it('refuses the older minor version without --back, and returns to it with that flag', async () => {
     await monitoring.stop()
-    await down(name)
+    const refused = await run(['upgrade', path, '--to', from])
+    expect([refused.exit, refused.err]).toEqual([2, expect.stringContaining('Q4151')])
+    await ok(['upgrade', path, '--back'])
+    const { out: kubelets } = await kubectl(path, 'get', 'nodes', '-o', 'jsonpath={.items[*].status.nodeInfo.kubeletVersion}')
+    expect(kubelets.split(' ')).toEqual(planes.map(() => from))
+    expect(readFileSync(path, 'utf8')).toContain(`kubernetesVersion: ${from}`)
   })
+
+  it('is removed', () => down(name))
 })
