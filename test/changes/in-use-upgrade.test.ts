@@ -3,13 +3,15 @@ import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { knownVersions } from '../../src/config/versions.js'
 import { clusterInUse } from '../in-use/shop.js'
-import { started } from '../lab/clusters.js'
+import { started, whenNewAuthoritySigns } from '../lab/clusters.js'
 import { accessOf, startKeptWriters, writerNames } from '../lab/kept-writers.js'
 
 // The stage old-bundle has built the earlier version.
 const [from = '', to = ''] = knownVersions.slice(-2)
 const name = 't-in-use-up'
-const { file, state, up, ok, run, killedAt, ssh, kubectl, shop, expectWorking, settled, down } = clusterInUse(name, { kubernetesVersion: from })
+const { file, state, up, ok, run, killedAt, ssh, kubectl, shop, expectWorking, settled, down } = clusterInUse(name, {
+  kubernetesVersion: from,
+})
 
 const get = async (...args) => (await kubectl(file, ...args)).out.trim()
 const versions = async () => [
@@ -92,9 +94,10 @@ describe('a cluster with an application, under load', () => {
     await ok(['check', file])
   })
 
-  it('gets new certificate authorities', async () => {
+  it('gets new certificate authorities, also if the command is killed while the control planes have different ones', async () => {
     const before = await authority()
-    await expectUnnoticed(['certs', 'rotate-ca', file, '--yes', name])
+    const rotate = ['certs', 'rotate-ca', file, '--yes', name]
+    await expectUnnoticed(rotate, () => killedAt(rotate, whenNewAuthoritySigns()))
     expect(await authority()).not.toContain(before)
   })
 

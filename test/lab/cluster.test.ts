@@ -2,12 +2,15 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { initText } from '../../src/config/init.js'
+import { loadClusterFile } from '../../src/config/load.js'
+import { openLab } from '../../src/lab/lab.js'
+import { problemCodes } from '../../src/model/problem-codes.js'
 import { clusters } from './clusters.js'
 import { type Ended, quorate } from './quorate.js'
 import { hostNetwork, tracesOf } from './traces.js'
 
 const name = 't-cluster'
-const { state, cwd, write, run, ok } = clusters(name)
+const { state, cwd, write, run, ok, ssh, kubectl } = clusters(name)
 const file = write(name, initText({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }))
 const before = hostNetwork()
 
@@ -131,6 +134,21 @@ describe('the default cluster', () => {
     await ok(['ssh', '--file', file, 'cp-2', 'rm -rf /var/lib/etcd/member; kill -9 $(pidof etcd)'])
     await ok(['machine', 'replace', 'cp-2', file])
     await ok(['check', file])
+  })
+
+  it('is not recovered while it has a quorum, or while lab machines with newer data are only switched off', async () => {
+    const recover = async (): Promise<string> => (await run(['recover', file, '--yes', name])).err
+    expect(await recover()).toContain(problemCodes['etcd-has-quorum'])
+    await ssh(file, 'cp-1', 'systemctl stop kubelet; kill -KILL $(pidof etcd)')
+    await expect
+      .poll(() => kubectl(file, 'create', 'configmap', 'newer').then(({ out }) => out, String), { timeout: 60_000 })
+      .toMatch(/created|already exists/)
+    const lab = openLab((await loadClusterFile(file)).cluster, state)
+    await Promise.all(['cp-2', 'cp-3'].map((host) => lab.powerOff(host)))
+    await lab.fleet.close()
+    expect(await recover()).toMatch(new RegExp(`${problemCodes['etcd-has-quorum']}|${problemCodes['etcd-members-stopped']}`))
+    await ok(['up', file])
+    await kubectl(file, 'get', 'configmap', 'newer')
   })
 
   it('keeps its Services when kube-proxy restarts', async () => {

@@ -15,6 +15,14 @@ export const started =
   (step: string) =>
   (event: Event): boolean =>
     event.type === 'step.started' && event.step.startsWith(step)
+/** In `certs rotate-ca`, the new authority signs the certificates of the first control plane, but not yet those of the others. */
+export const whenNewAuthoritySigns = (): ((event: Event) => boolean) => {
+  let phase = ''
+  return (event) => {
+    if (event.type === 'note' && event.text.startsWith('phase')) phase = event.text
+    return phase.startsWith('phase 2') && event.type === 'step.done' && event.step.startsWith('control-plane/start') && event.changed
+  }
+}
 export const ids = (checks: readonly CheckResult[]): string[] => checks.map((one) => one.id)
 
 const succeeded = (args: readonly string[], ended: Ended): Ended => {

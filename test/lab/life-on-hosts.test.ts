@@ -80,6 +80,7 @@ it('apply builds the cluster with its add-ons, and has nothing to do the second 
 it('recover continues with the data of the last member, and leaves the add-ons alone', async () => {
   const lose = 'systemctl stop kubelet; kill -KILL $(pidof etcd); rm -rf /var/lib/etcd/member; systemctl start kubelet'
   await Promise.all(['cp-2', 'cp-3'].map((host) => sh(host, lose)))
+  expect((await run('recover', file)).err).toContain(problemCodes['name-not-confirmed'])
   const { err } = await ok('recover', withoutAddons, '--yes', name)
   await expectData()
   expect(err).toMatch(/differ from the files.*Namespace shop.*Release \S+\/till.*quorate apply/s)

@@ -3,23 +3,16 @@ import { join } from 'node:path'
 import { generateX25519Identity, identityToRecipient } from 'age-encryption'
 import { describe, expect, it } from 'vitest'
 import { until } from '../../src/base/until.js'
-import { loadClusterFile } from '../../src/config/load.js'
-import { openLab } from '../../src/lab/lab.js'
-import type { ClientFigures } from '../../src/model/event.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { clusters, machine } from '../lab/clusters.js'
+import { clusters, machine, whenNewAuthoritySigns } from '../lab/clusters.js'
 
-const name = 't-recover'
-const { cwd, state, file, killedAt, ok, run, ssh, kubectl, settled } = clusters(name, `${name}-proof`)
+const name = 't-restore'
+const { cwd, file, killedAt, ok, run, ssh, kubectl, settled } = clusters(name, `${name}-proof`)
 const folder = '/var/backups/cluster'
 const secretKey = await generateX25519Identity()
 const path = file(name, {
   backup: { folder, recipients: [await identityToRecipient(secretKey)] },
-  machines: [
-    machine('cp-1', 11, ['control-plane', 'etcd', 'balancer']),
-    machine('cp-2', 12, ['control-plane', 'etcd', 'balancer']),
-    machine('cp-3', 13, ['control-plane', 'etcd', 'balancer', 'worker']),
-  ],
+  machines: [machine('cp-1', 11, ['control-plane', 'etcd', 'balancer', 'worker'])],
 })
 const backups = join(cwd, 'backups')
 const write = (label: string): Promise<unknown> => kubectl(path, 'create', 'configmap', label)
@@ -29,38 +22,23 @@ const written = async (): Promise<string[]> =>
     .filter((line) => line.includes('written-'))
     .map((line) => line.replace('configmap/', ''))
 
-/** All tests use the same cluster. It loses its quorum, then its data, then its machines. */
+/** All tests use the same cluster, and each needs the one before. */
 describe('a cluster', () => {
-  it('recovers with the data of one member after the others lost theirs', async () => {
+  it('is restored from a raw snapshot', async () => {
     await ok(['up', path])
-    expect((await run(['recover', path, '--yes', name])).err).toContain(problemCodes['etcd-has-quorum'])
     await write('written-1')
-    const lose = 'systemctl stop kubelet; kill -KILL $(pidof etcd); rm -rf /var/lib/etcd/member; systemctl start kubelet'
-    await Promise.all(['cp-2', 'cp-3'].map((one) => ssh(path, one, lose)))
-    expect((await run(['recover', path])).err).toContain(problemCodes['name-not-confirmed'])
-    await ok(['recover', path, '--yes', name])
+    const snapshot = join(cwd, 'data.db')
+    await ok(['etcd', 'snapshot', snapshot, path])
+    await write('written-after')
+    const { err } = await ok(['restore', snapshot, path, '--yes', name])
+    expect(err).not.toContain('cannot tell whether')
     expect(await written()).toEqual(['written-1'])
-    await settled(path)
-  })
-
-  it('starts lab machines that are off instead of recovering without their newer data', async () => {
-    await ssh(path, 'cp-1', 'systemctl stop kubelet; kill -KILL $(pidof etcd)')
-    await expect
-      .poll(() => run(['kubectl', '--file', path, '--', 'create', 'configmap', 'newer']).then(({ out, err }) => out + err), {
-        timeout: 60_000,
-      })
-      .toMatch(/created|already exists/)
-    const lab = openLab((await loadClusterFile(path)).cluster, state)
-    await Promise.all(['cp-2', 'cp-3'].map((one) => lab.powerOff(one)))
-    await lab.fleet.close()
-    expect((await run(['recover', path, '--yes', name])).err).toMatch(
-      new RegExp(`${problemCodes['etcd-has-quorum']}|${problemCodes['etcd-members-stopped']}`),
+    expect(await ssh(path, 'cp-1', `mkdir -p ${folder} && systemctl start quorate-backup && ls ${folder} && rm ${folder}/*`)).toMatch(
+      /^(\S+\.age)\n\1\.scheduled\n$/,
     )
-    await ok(['up', path])
-    await kubectl(path, 'get', 'configmap', 'newer')
   })
 
-  it('gets new certificate authorities, while clients and pods continue', async () => {
+  it('gets new certificate authorities, while its pods continue', async () => {
     await write('written-2')
     // The backup contains an alarm, which a later restore must not bring back.
     const etcd =
@@ -78,15 +56,10 @@ describe('a cluster', () => {
       (await kubectl(path, 'get', 'pods', '-A', '-l', 'k8s-app=kube-dns', '-o', 'jsonpath={.items[*].status.containerStatuses}')).out
     const before = await pods()
     const rotate = ['certs', 'rotate-ca', path, '--yes', name]
-    let phase = ''
-    // Killed when the new authority signs the certificates of the first control plane, but not yet those of the others.
-    await killedAt(rotate, (event) => {
-      if (event.type === 'note' && event.text.startsWith('phase')) phase = event.text
-      return phase.startsWith('phase 2') && event.type === 'step.done' && event.step.startsWith('control-plane/start') && event.changed
-    })
+    await killedAt(rotate, whenNewAuthoritySigns())
     const meanwhile = await ok(['backup', 'create', path, '--to', join(cwd, 'meanwhile')])
     expect(meanwhile.err).toContain('was not completed, so the backup has the cluster file from before it')
-    const { clients } = JSON.parse((await ok([...rotate, '-o', 'json'], { limitMs: 500_000 })).out) as { clients: ClientFigures[] }
+    await ok(rotate)
     const refused = await run(['kubectl', '--file', path, '--', '--kubeconfig', old, 'get', 'nodes'])
     expect([refused.exit, refused.err]).toEqual([1, expect.stringMatching(/unknown authority|Unauthorized|provide credentials/)])
     // CoreDNS was not restarted, and learns of a new Service.
@@ -98,10 +71,6 @@ describe('a cluster', () => {
     const known = async () => ((await answer()).includes('probe-') ? true : undefined)
     expect(await until({ everyMs: 1000, withinMs: 45_000 }, known, () => false)).toBe(true)
     await settled(path)
-    // Each machine restarts three times. With three control planes on two processors, a few requests wait too long.
-    const felt = clients.find((one) => one.name === 'new connection, one retry')
-    console.log('clients during the replacement:', JSON.stringify(felt))
-    expect(felt?.failed).toBeLessThan((felt?.requests ?? 0) / 10)
   })
 
   it('can be restored to a backup from before the new authorities, without the changes after it', async () => {
