@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { clusters, machine, started } from '../lab/clusters.js'
 
 const name = 't-take-back'
-const { run, ok, file, ssh } = clusters(name)
+const { run, ok, file, ssh, kubectl } = clusters(name)
 const machines = [1, 2, 3].map((n) => machine(`cp-${n}`, 10 + n, ['control-plane', 'etcd', 'balancer']))
 const withFlags = (extraArgs: object): string => file(name, { machines, timing: 'fast', controlPlane: { extraArgs } })
 const manifest = '/etc/kubernetes/manifests/kube-scheduler.yaml'
@@ -19,9 +19,12 @@ describe('the static pods of a control plane', () => {
     expect(await onAll('pidof kube-apiserver')).toEqual(before)
   })
 
-  it('get their previous manifests back if a program ends with an error', async () => {
-    const { err } = await run(['up', withFlags({ apiServer: { 'audit-policy-file': '/absent' } })])
-    expect(err).toMatch(/Q4352.*\/absent/s)
+  it('get their previous manifests back if a program ends with an error, and the change stops there', async () => {
+    const { exit, err } = await run(['up', withFlags({ apiServer: { 'audit-policy-file': '/absent' } })])
+    expect([exit, err]).toEqual([1, expect.stringMatching(/Q4352.*\/absent/s)])
+    expect(err).toMatch(/Q4045: cp-\d, cp-\d not changed/)
+    // Each one opens a new connection, so requests to the broken API server would be detected.
+    for (let n = 0; n < 10; n++) await kubectl(path, 'create', 'configmap', `written-${n}`)
     await ok(['check', withFlags({})])
   })
 

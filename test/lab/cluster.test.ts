@@ -114,22 +114,6 @@ describe('the default cluster', () => {
     await ok(['check', file])
   })
 
-  it('stops a change at the first control plane that does not recover, continues to serve, and is repaired by the corrected file', async () => {
-    const text = readFileSync(file, 'utf8')
-    const flawed = write(
-      'flawed',
-      text.replace('spec:\n', 'spec:\n  controlPlane: {extraArgs: {apiServer: {audit-policy-file: /absent}}}\n'),
-    )
-    const stopped = await run(['up', flawed])
-    expect(stopped.exit).toBe(1)
-    expect(stopped.err).toContain('Q4352')
-    expect(stopped.err).toMatch(/Q4045: cp-\d, cp-\d not changed/)
-    // Each one opens a new connection, so requests to the broken API server would be detected.
-    for (let n = 0; n < 10; n++) await ok(['kubectl', '--file', file, 'create', 'configmap', `written-${n}`])
-    await ok(['up', file])
-    await ok(['check', file])
-  })
-
   it('gets an etcd member without its data back when its machine is replaced', async () => {
     await ok(['ssh', '--file', file, 'cp-2', 'rm -rf /var/lib/etcd/member; kill -9 $(pidof etcd)'])
     await ok(['machine', 'replace', 'cp-2', file])
