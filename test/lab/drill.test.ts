@@ -8,7 +8,7 @@ import { clusters } from './clusters.js'
 import { expectProven } from './proven.js'
 
 const name = 't-drill'
-const { cwd, write, run, ok, kubectl } = clusters(name)
+const { cwd, write, run, ok, ssh, kubectl } = clusters(name)
 const file = write(name, initText({ name, controlPlanes: 3, workers: 1, balancers: 2, zones: 3 }))
 const at = (directory: string): string => join(cwd, directory)
 
@@ -54,6 +54,27 @@ describe('a short drill of a real cluster', () => {
     for (const one of ['report.html', 'report.md', 'junit.xml', 'report.json']) expect(existsSync(join(records(), one)), one).toBe(true)
     const again = JSON.parse((await run(['judge', records(), '-o', 'json'])).out) as DrillReport
     expect(again.faults.map((one) => [one.id, one.verdict])).toEqual(report.faults.map((one) => [one.id, one.verdict]))
+  })
+})
+
+describe('a drill of overload', () => {
+  const planes = ['cp-1', 'cp-2', 'cp-3']
+  let report: DrillReport
+  beforeAll(async () => {
+    const ended = await run(['drill', file, '--only', 'overload', '--out', at('overload'), '-o', 'json'])
+    expect([0, 4], ended.err).toContain(ended.exit)
+    report = JSON.parse(ended.out) as DrillReport
+  })
+
+  it.each(['overload-processor', 'overload-disk', 'overload-lists'])('%s slows the API down, rejects nothing, and is reverted', (id) => {
+    const fault = report.faults.find((one) => one.id === id)
+    expect(fault).toMatchObject({ verdict: 'pass', reasons: [], victim: { machines: planes } })
+    const { failed, latency } = fault.measured.find(({ probe }) => probe === 'writes')
+    expect(failed > 0 || latency.during.p50 > 2 * latency.before.p50, JSON.stringify(latency)).toBe(true)
+  })
+
+  it.each(planes)('leaves no client and no credential on %s', async (machine) => {
+    expect(await ssh(file, machine, 'ls /var/lib/quorate/drill 2>/dev/null; pgrep -af config.request[s]; echo end')).toBe('end\n')
   })
 })
 
