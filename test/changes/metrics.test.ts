@@ -141,7 +141,6 @@ describe('Prometheus and Alertmanager with the files of quorate metrics config',
   })
 
   it('have evaluated each rule without an error', () => expect(monitoring.failedRules()).toEqual([]))
-
 })
 
 describe('the upgraded cluster', () => {
