@@ -58,7 +58,7 @@ const apply = async ({ kind, on, killedAfter }: Change): Promise<string> => {
   return `${kind} ${target}`
 }
 
-/** QUORATE_SEED repeats the sequences of a failure. QUORATE_SEQUENCES sets their number; each takes one to three minutes. */
+/** QUORATE_SEED repeats the sequences of a failure. QUORATE_SEQUENCES sets their number; each takes about five minutes on two processors. */
 const seed = Number(process.env.QUORATE_SEED ?? Date.now() % 1_000_000)
 const sequences = Number(process.env.QUORATE_SEQUENCES ?? 10)
 
