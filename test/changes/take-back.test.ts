@@ -39,15 +39,16 @@ describe('the static pods of a control plane', () => {
       },
     })
     expect(killed.out).not.toContain('"run.finished"')
-    const ended = 'while systemctl is-active --quiet quorate-restart; do sleep 0.5; done'
+    const ended = 'while systemctl is-active --quiet quorate-restart; do sleep 0.5; done; sleep 2'
     expect(
       await ssh(path, target, `${ended}; tail -n 1 /var/lib/quorate/restart/failure; grep -c absent ${manifest}; pidof kube-scheduler`),
     ).toMatch(/^taken-back healthy\n0\n\d+\n$/)
   })
 
-  it('keep an edit until quorate has something new for that manifest', async () => {
+  it('have that failure reported by the next command, and keep an edit until quorate has something new for that manifest', async () => {
     await ssh(path, 'cp-1', `sed -i '/- kube-scheduler$/a\\    - --v=1' ${manifest}`)
-    await ok(['up', withFlags({})])
+    const { err } = await ok(['up', withFlags({})])
+    expect(err).toMatch(/the restart by an earlier command failed \(Q4352\): kube-scheduler/)
     expect(await ssh(path, 'cp-1', `cat ${manifest}`)).toContain('--v=1')
     const { out } = await run(['plan', withFlags({ scheduler: { v: '2' } }), '-o', 'json'])
     expect(out).toMatch(/extraArgs\.scheduler",\s*"kept": ?false/)

@@ -80,8 +80,10 @@ const problemIn = (output: string, machine: string): Problem | undefined => {
 const awaitRestart = async (machine: Machine, begins: boolean): Promise<string> => {
   const script = guestScript('steps/await-restart.sh', { trial, unit, begins: begins ? 'yes' : '' })
   const { exit, stdout, stderr } = await machine.sh(script, { timeoutMs: longestMs, allowFailure: true })
-  if (exit === 0) return stdout
-  throw problemError('restart-unfinished', { reason: stderr.trim().slice(-600) || 'its unit was stopped' }, { machine: machine.name })
+  if (exit !== 0)
+    throw problemError('restart-unfinished', { reason: stderr.trim().slice(-600) || 'its unit was stopped' }, { machine: machine.name })
+  if (begins || stdout.startsWith('continued')) await machine.sh(`rm -f ${trial}/run && rm -rf ${trial}`, { timeoutMs: 30_000 })
+  return stdout
 }
 
 /** Waits for the restart of an earlier command, and continues it after a reboot. Undefined if there is none. */
