@@ -6,6 +6,7 @@ import type { CheckResult } from '../../src/model/check.js'
 import type { Role } from '../../src/model/cluster.js'
 import type { Event } from '../../src/model/event.js'
 import { kubectlCommand, sshCommand } from './direct.js'
+import { etcdWarnings } from './etcd-warnings.js'
 import { type Ended, quorate, type RunOptions, startProgram } from './quorate.js'
 import { labState } from './support.js'
 import { tracesOf } from './traces.js'
@@ -25,8 +26,9 @@ export const whenNewAuthoritySigns = (): ((event: Event) => boolean) => {
 }
 export const ids = (checks: readonly CheckResult[]): string[] => checks.map((one) => one.id)
 
-const succeeded = (args: readonly string[], ended: Ended): Ended => {
-  expect(ended.exit, `${args.join(' ')}\n${ended.out}\n${ended.err}`).toBe(0)
+const succeeded = (args: readonly string[], ended: Ended, state: string): Ended => {
+  const said = `${args.join(' ')}\n${ended.out}\n${ended.err}`
+  expect(ended.exit, ended.exit !== 0 && said.includes('etcd') ? `${said}\n${etcdWarnings(state)}` : said).toBe(0)
   return ended
 }
 
@@ -38,9 +40,10 @@ export const clusters = (...names: string[]) => {
   const { root: state, clean } = labState(...names)
   const cwd = mkdtempSync(join(state, 'files-'))
   const run = (args: readonly string[], more: Partial<RunOptions> = {}): Promise<Ended> => quorate(args, { state, cwd, ...more }).ended
-  const ok = async (args: readonly string[], more: Partial<RunOptions> = {}): Promise<Ended> => succeeded(args, await run(args, more))
+  const ok = async (args: readonly string[], more: Partial<RunOptions> = {}): Promise<Ended> =>
+    succeeded(args, await run(args, more), state)
   const direct = async (command: readonly string[], args: readonly string[]): Promise<Ended> =>
-    succeeded(args, await startProgram([...command, ...args], { state, cwd }).ended)
+    succeeded(args, await startProgram([...command, ...args], { state, cwd }).ended, state)
   afterAll(async () => {
     for (const name of names) await run(['down', name])
     await clean()

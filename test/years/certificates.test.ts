@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { clusters, machine } from '../lab/clusters.js'
+import { etcdWarnings } from '../lab/etcd-warnings.js'
 
 /** Life of a certificate: the year of this test. */
 const yearS = 240
@@ -10,7 +11,7 @@ process.env.QUORATE_CERTIFICATE_LIFE = String(yearS)
 const years = Number(process.env.QUORATE_TEST_YEARS ?? 10)
 
 const name = 't-years'
-const { file, ok, run, kubectl, ssh } = clusters(name)
+const { state, file, ok, run, kubectl } = clusters(name)
 const path = file(name, {
   machines: [...[1, 2, 3].map((n) => machine(`m-${n}`, 20 + n, ['control-plane', 'etcd', 'balancer'])), machine('w-1', 31, ['worker'])],
 })
@@ -34,12 +35,6 @@ const clientOf = async (): Promise<() => Promise<number>> => {
       sent.on('error', reject).on('timeout', () => sent.destroy(new Error('no answer within 5 s')))
       sent.end(JSON.stringify({ data: { count: String(++count) } }))
     })
-}
-
-/** They tell a slow disk or an election from a rejected certificate. */
-const etcdWarnings = async (): Promise<string> => {
-  const script = `cat /var/log/pods/kube-system_etcd-*/etcd/*.log | grep -E '"level":"(warn|error)"|elected leader' | tail -n 6 | cut -c1-400`
-  return (await Promise.all(['m-1', 'm-2', 'm-3'].map(async (machine) => `${machine}:\n${await ssh(path, machine, script)}`))).join('')
 }
 
 it(
@@ -69,7 +64,7 @@ it(
     const look = async (): Promise<void> => {
       while (Date.now() < endMs) {
         const { exit, out } = await run(['check', path])
-        if (exit !== 0) checks.push(`${new Date().toISOString()}\n${out}${await etcdWarnings()}`)
+        if (exit !== 0) checks.push(`${new Date().toISOString()}\n${out}${etcdWarnings(state)}`)
         await sleep(20_000)
       }
     }
