@@ -32,6 +32,7 @@ const stages = {
 
 beforeAll(trial.prepare)
 
+// The settings are examined at the same time, so they wait with vi.waitFor: expect.poll would not know its test.
 describe.each(Object.entries(stages))('a setting, %s', (_, begin) => {
   beforeAll(begin)
   it.concurrent.each(settings)('has its effect: $name', (setting) => setting.expectOn(trial))

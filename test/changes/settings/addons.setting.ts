@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { expect } from 'vitest'
+import { expect, vi } from 'vitest'
 import { stringify } from 'yaml'
 import { findHelm } from '../../in-use/helm.js'
 import { objects } from '../../steps/support/addons.js'
@@ -19,11 +19,11 @@ const metricsServer: Setting = {
   addTo: (spec) => void add(spec, { metricsServer: true }),
   expectOn: async (trial) => {
     const top = () => trial.kubectl('top', 'node', 'w-2', '--no-headers').catch(String)
-    await expect.poll(top, patiently).toMatch(/^w-2 +\d+m .* \d+Mi/)
+    await vi.waitFor(async () => expect(await top()).toMatch(/^w-2 +\d+m .* \d+Mi/), patiently)
     const ready = 'jsonpath={.items[*].endpoints[?(@.conditions.ready==true)].nodeName}'
     const nodes = () =>
       trial.kubectl('-n', 'kube-system', 'get', 'endpointslices', '-l', 'kubernetes.io/service-name=metrics-server', '-o', ready)
-    await expect.poll(async () => new Set((await nodes()).split(' ')).size, patiently).toBe(2)
+    await vi.waitFor(async () => expect(new Set((await nodes()).split(' ')).size).toBe(2), patiently)
   },
   expectOff: async (trial) => {
     expect(await namesOf(trial, 'apiservice/v1beta1.metrics.k8s.io', 'deployment/metrics-server', '-n', 'kube-system')).toBe('')
@@ -61,9 +61,9 @@ const localStorage: Setting = {
     writeFileSync(file, JSON.stringify({ apiVersion: 'v1', kind: 'List', items }))
     await trial.kubectl('apply', '-f', file)
     const files = () => trial.ssh('w-2', 'find /opt/local-path-provisioner -mindepth 1 2>/dev/null; true')
-    await expect.poll(files, patiently).toMatch(/_default_local-volume\/written/)
+    await vi.waitFor(async () => expect(await files()).toMatch(/_default_local-volume\/written/), patiently)
     await trial.kubectl('delete', '-f', file)
-    await expect.poll(files, patiently).not.toContain('local-volume')
+    await vi.waitFor(async () => expect(await files()).not.toContain('local-volume'), patiently)
   },
   expectOff: async (trial) => {
     expect(await namesOf(trial, 'storageclass/local-path', 'deployment/local-path-provisioner', '-n', 'local-path-storage')).toBe('')
@@ -114,13 +114,13 @@ const ownAddons: Setting = {
   },
   expectOn: async (trial) => {
     const get = (...args) => trial.kubectl('-n', 'greeter', 'get', ...args)
-    await expect.poll(() => get('deployment', 'greeter', '-o', 'jsonpath={.status.readyReplicas}'), patiently).toBe('1')
+    await vi.waitFor(async () => expect(await get('deployment', 'greeter', '-o', 'jsonpath={.status.readyReplicas}')).toBe('1'), patiently)
     expect(atob(await get('secret', 'word', '-o', 'jsonpath={.data.word}'))).toBe('from-the-environment')
     expect(await get('widgets', '-o', 'name')).toContain('first')
     expect(spawnSync('grep', ['-rlE', 'from-the-environment|in-a-manifest', trial.state, '--include=*.json*']).stdout.toString()).toBe('')
   },
   expectOff: async (trial) => {
-    await expect.poll(() => namesOf(trial, 'namespace/greeter'), patiently).toBe('')
+    await vi.waitFor(async () => expect(await namesOf(trial, 'namespace/greeter')).toBe(''), patiently)
     // helm never deletes the kinds of the folder crds.
     expect(await namesOf(trial, 'crd/widgets.example.com')).not.toBe('')
   },

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect } from 'vitest'
+import { expect, vi } from 'vitest'
 import { stringify } from 'yaml'
 import type { Setting, Trial } from './trial.js'
 
@@ -51,7 +51,7 @@ export const auditPolicy: Setting = {
   expectOn: async (trial) => {
     const name = `audited-${Date.now()}`
     const script = `${kubectl} get configmap ${name} 2>/dev/null; grep -q ${name} /var/log/kubernetes/audit/audit.log && echo logged || true`
-    await expect.poll(() => answers(trial, 'control-plane', script), soon).toEqual(['logged'])
+    await vi.waitFor(async () => expect(await answers(trial, 'control-plane', script)).toEqual(['logged']), soon)
   },
   expectOff: async (trial) =>
     expect(
@@ -69,8 +69,8 @@ export const settings: Setting[] = [
     addTo: (spec) => {
       spec.etcd = { ...spec.etcd, extraArgs: { 'quota-backend-bytes': 8 * 1024 ** 3, 'warning-apply-duration': '250ms' } }
     },
-    expectOn: (trial) => expect.poll(() => quotas(trial), soon).toEqual([8 * 1024 ** 3]),
-    expectOff: (trial) => expect.poll(() => quotas(trial), soon).toEqual([4 * 1024 ** 3]),
+    expectOn: (trial) => vi.waitFor(async () => expect(await quotas(trial)).toEqual([8 * 1024 ** 3]), soon),
+    expectOff: (trial) => vi.waitFor(async () => expect(await quotas(trial)).toEqual([4 * 1024 ** 3]), soon),
   },
   {
     name: 'etcd.ownDisk',
@@ -78,8 +78,8 @@ export const settings: Setting[] = [
     addTo: (spec) => {
       spec.etcd = { ...spec.etcd, ownDisk: true }
     },
-    expectOn: (trial) => expect.poll(() => needsDisk(trial), soon).toEqual(['yes']),
-    expectOff: (trial) => expect.poll(() => needsDisk(trial), soon).toEqual(['']),
+    expectOn: (trial) => vi.waitFor(async () => expect(await needsDisk(trial)).toEqual(['yes']), soon),
+    expectOff: (trial) => vi.waitFor(async () => expect(await needsDisk(trial)).toEqual(['']), soon),
   },
   {
     name: 'controlPlane.files',
@@ -87,9 +87,9 @@ export const settings: Setting[] = [
       writeFileSync(join(trial.cwd, 'tokens.csv'), 'token-of-a-file,reader,1\n', { mode: 0o600 })
       addFiles(spec, 'apiServer', { 'token-auth-file': 'tokens.csv' })
     },
-    expectOn: (trial) => expect.poll(() => tokenStatus(trial), soon).toEqual(['200']),
+    expectOn: (trial) => vi.waitFor(async () => expect(await tokenStatus(trial)).toEqual(['200']), soon),
     expectOff: async (trial) => {
-      await expect.poll(() => tokenStatus(trial), soon).toEqual(['401'])
+      await vi.waitFor(async () => expect(await tokenStatus(trial)).toEqual(['401']), soon)
       expect(await answers(trial, 'control-plane', 'grep -rl token-of-a-file /etc/kubernetes /var/lib/quorate || true')).toEqual([''])
     },
   },
@@ -99,7 +99,7 @@ export const settings: Setting[] = [
       const patch = { spec: { containers: [{ name: 'kube-controller-manager', env: [{ name: 'PATCHED', value: 'here' }] }] } }
       spec.controlPlane = { ...spec.controlPlane, patches: [write(trial, 'kube-controller-manager+strategic.yaml', patch)] }
     },
-    expectOn: (trial) => expect.poll(() => hasVariable(trial), soon).toEqual(['1']),
-    expectOff: (trial) => expect.poll(() => hasVariable(trial), soon).toEqual(['0']),
+    expectOn: (trial) => vi.waitFor(async () => expect(await hasVariable(trial)).toEqual(['1']), soon),
+    expectOff: (trial) => vi.waitFor(async () => expect(await hasVariable(trial)).toEqual(['0']), soon),
   },
 ]

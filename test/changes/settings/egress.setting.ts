@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect } from 'vitest'
+import { expect, vi } from 'vitest'
 import { loadClusterFile } from '../../../src/config/load.js'
 import { openLab } from '../../../src/lab/lab.js'
 import { run } from '../../image/images.js'
@@ -41,7 +41,10 @@ const pulls = async ({ kubectl }: Trial, image: string): Promise<boolean> => {
   const overrides = JSON.stringify({ spec: { nodeName: 'w-2', terminationGracePeriodSeconds: 0 } })
   await kubectl('run', pod, `--image=${image}`, '--image-pull-policy=Always', '--restart=Never', `--overrides=${overrides}`)
   const status = () => kubectl('get', 'pod', pod, '-o', 'jsonpath={.status.containerStatuses[0]}')
-  await expect.poll(status, { interval: 500, timeout: 120_000 }).toMatch(/"imageID":"[^"]|ErrImagePull|ImagePullBackOff/)
+  await vi.waitFor(async () => expect(await status()).toMatch(/"imageID":"[^"]|ErrImagePull|ImagePullBackOff/), {
+    interval: 500,
+    timeout: 120_000,
+  })
   const last = await status()
   await kubectl('delete', 'pod', pod, '--force')
   return /"imageID":"[^"]/.test(last)

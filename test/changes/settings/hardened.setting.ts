@@ -1,4 +1,4 @@
-import { expect } from 'vitest'
+import { expect, vi } from 'vitest'
 import type { Setting, Trial } from './trial.js'
 
 const etcdctl =
@@ -46,14 +46,14 @@ export const hardened: Setting = {
     expect(await storedForms(trial)).toEqual([expect.stringContaining('k8s:enc:secretbox:v1:quorate-')])
     expect(await oldSecret(trial)).toBe('sesame')
     const inFiles = (text: string) => ssh('cp-1', `grep -rlF ${text} /var/lib/etcd/member || true`)
-    await expect.poll(() => inFiles(name), { timeout: 60_000 }).not.toBe('')
+    await vi.waitFor(async () => expect(await inFiles(name)).not.toBe(''), { timeout: 60_000 })
     expect(await inFiles(word)).toBe('')
 
     // Another setting replaces the policy with one for ConfigMaps.
     await kubectl('create', 'configmap', name)
     const audited = async () =>
       (await Promise.all(machines('control-plane').map((host) => ssh(host, `grep -F ${name} ${auditLog} || true`)))).join('')
-    await expect.poll(audited, { timeout: 60_000 }).toContain('"verb":"create"')
+    await vi.waitFor(async () => expect(await audited()).toContain('"verb":"create"'), { timeout: 60_000 })
     expect(await audited()).not.toContain(btoa(word))
 
     expect((await tryHostPod(trial, 'default')).err).toContain('violates PodSecurity "baseline')

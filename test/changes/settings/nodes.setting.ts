@@ -1,4 +1,4 @@
-import { expect } from 'vitest'
+import { expect, vi } from 'vitest'
 import type { Setting, Trial } from './trial.js'
 
 const patience = { timeout: 90_000, interval: 1000 }
@@ -16,13 +16,13 @@ const kubelet: Setting = {
     machineOf(spec, 'w-2').kubelet = { extraArgs: { 'max-pods': 160 } }
   },
   expectOn: async (trial) => {
-    await expect.poll(() => capacities(trial), patience).toEqual(['150', '200', '160'])
+    await vi.waitFor(async () => expect(await capacities(trial)).toEqual(['150', '200', '160']), patience)
     const { kubeletconfig } = JSON.parse(await trial.kubectl('get', '--raw', '/api/v1/nodes/cp-1/proxy/configz'))
     expect(kubeletconfig.systemReserved).toEqual({ memory: '256Mi', cpu: '10m' })
     expect((await get(trial, '-n', 'kube-system', 'configmap', 'kubelet-config')).data.kubelet).toContain('maxPods: 200')
   },
   expectOff: async (trial) => {
-    await expect.poll(() => capacities(trial), patience).toEqual(['110', '110', '110'])
+    await vi.waitFor(async () => expect(await capacities(trial)).toEqual(['110', '110', '110']), patience)
     expect(await trial.ssh('cp-1', 'ls /etc/kubernetes/patches')).not.toContain('kubeletconfiguration')
   },
 }
@@ -81,17 +81,20 @@ const dns: Setting = {
     spec.dns = { ...spec.dns, ...servers, resources: { requests: { cpu: '50m' }, limits: { memory: '200Mi' } } }
   },
   expectOn: async (trial) => {
-    await expect.poll(() => resolved(trial), patience).toEqual(['192.0.2.1', '192.0.2.2'])
-    await expect.poll(() => dnsLimits(trial), patience).toEqual(['200Mi'])
+    await vi.waitFor(async () => expect(await resolved(trial)).toEqual(['192.0.2.1', '192.0.2.2']), patience)
+    await vi.waitFor(async () => expect(await dnsLimits(trial)).toEqual(['200Mi']), patience)
   },
   expectOff: async (trial) => {
-    await expect.poll(() => dnsLimits(trial), patience).toEqual(['170Mi'])
+    await vi.waitFor(async () => expect(await dnsLimits(trial)).toEqual(['170Mi']), patience)
     expect(await resolved(trial)).toEqual(['', ''])
   },
 }
 
 const expectTimeout = (seconds: number) => (trial: Trial) =>
-  expect.poll(() => trial.ssh('w-1', 'cat /proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established'), patience).toBe(`${seconds}\n`)
+  vi.waitFor(
+    async () => expect(await trial.ssh('w-1', 'cat /proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established')).toBe(`${seconds}\n`),
+    patience,
+  )
 
 const kubeProxy: Setting = {
   name: 'settings of kube-proxy',

@@ -1,4 +1,4 @@
-import { afterAll, expect } from 'vitest'
+import { afterAll, expect, vi } from 'vitest'
 import { parse, stringify } from 'yaml'
 import type { CisReport } from '../../../src/check/cis/benchmark.js'
 import { type OidcProvider, startProvider } from '../../oidc/provider.js'
@@ -41,7 +41,7 @@ const oidc: Setting = {
   },
   expectOn: async (trial) => {
     const alice = await withToken(trial)
-    await expect.poll(() => whoIs(trial, alice), soon).toBe('oidc:alice@corp.example oidc:dev')
+    await vi.waitFor(async () => expect(await whoIs(trial, alice)).toBe('oidc:alice@corp.example oidc:dev'), soon)
     const bob = await trial.ok(['kubeconfig', trial.file, '--user', 'bob', '--group', 'ops', '--ttl', '1h'])
     expect(bob.err).toContain('cannot be revoked')
     expect(await whoIs(trial, bob.out)).toBe('bob ops')
@@ -60,7 +60,7 @@ const cis: Setting = {
     // Another setting adds static tokens, which the benchmark forbids.
     const open = async () =>
       (await reportOf(trial)).controls.filter(({ id, status }) => id !== '1.2.2' && (status === 'fail' || status === 'unknown'))
-    await expect.poll(open, { ...soon, timeout: 30_000 }).toEqual([])
+    await vi.waitFor(async () => expect(await open()).toEqual([]), { ...soon, timeout: 30_000 })
   },
   expectOff: async (trial) => {
     const failed = (await reportOf(trial)).controls.filter(({ status }) => status === 'fail')
