@@ -25,7 +25,7 @@ const requireOk = (status: number | undefined, body: string): void => {
   if (status !== 200) throw new Error(`${status ?? 'closed'} ${/"message": ?"(.*)"/.exec(body)?.[1]?.slice(0, 200) ?? body}`)
 }
 
-/** A pool of HTTP/1.1 connections. */
+/** A pool of HTTP/1.1 connections. A server that ends closes all idle ones at once, and Node notices that only when it uses the next one. */
 const http1 = (access: Access): Client => {
   const agent = new Agent({ keepAlive: true })
   agent.createConnection = (options) => connect({ ...options, ...access.tls() })
@@ -37,7 +37,11 @@ const http1 = (access: Access): Client => {
           .then((answer) => requireOk(response.statusCode, answer))
           .then(resolve, reject)
       })
-      sent.on('error', ({ message }) => reject(new Error(`${message} on a ${sent.reusedSocket ? 'kept' : 'new'} connection`))).end(body)
+      sent.on('error', ({ message }) => {
+        for (const idle of Object.values(agent.freeSockets).flat()) idle.destroy()
+        reject(new Error(`${message} on a ${sent.reusedSocket ? 'kept' : 'new'} connection`))
+      })
+      sent.end(body)
     })
   return { patch, close: () => agent.destroy() }
 }
