@@ -42,21 +42,33 @@ export const examineCluster = async (ctx: ExamineOptions): Promise<Examined> => 
 /** Returns only the results of `examineCluster`. */
 export const checkCluster = async (ctx: ExamineOptions): Promise<CheckResult[]> => (await examineCluster(ctx)).results
 
-/** Pause between the two checks of `confirmCluster`: longer than a garbage collection or the start of many pods. */
+/** Pause between the checks of `confirmCluster`: longer than a garbage collection or the start of many pods. */
 const pauseMs = 1000
+const mostLooks = 4
+
+const openOf = (results: readonly CheckResult[]): CheckResult[] => results.filter(({ verdict }) => verdict !== 'True')
+
+/** What fails, without ages and durations. */
+const pictureOf = (results: readonly CheckResult[]): string =>
+  openOf(results)
+    .map(({ id, evidence }) => `${id} ${evidence.replace(/(?<![\w.-])\d+(\.\d+)?(?![\d.])/g, '')}`)
+    .join('\n')
 
 /**
- * Like `checkCluster`, but checks every claim that does not hold a second time, one second later and with the same deadline. The second
- * result counts. So one late response of a busy machine is not reported, and a real failure still is. Throws only the reason of the
- * caller's signal.
+ * Like `checkCluster`, but checks the claims that do not hold again, one second later and with the same deadline, until the same things fail
+ * twice in a row. The last result counts. A real failure looks the same each time. On busy machines, other responses are late each time, also
+ * because of the load of the first check. Throws only the reason of the caller's signal.
  */
 export const confirmCluster = async (ctx: ExamineOptions): Promise<CheckResult[]> => {
-  const first = await checkCluster(ctx)
-  const open = first.filter((one) => one.verdict !== 'True').map((one) => one.id)
-  if (open.length === 0) return first
-  await setTimeout(pauseMs, undefined, ctx.signal ? { signal: ctx.signal } : {}).catch((error: unknown) => {
-    throw ctx.signal?.reason ?? error
-  })
-  const second = new Map((await checkCluster({ ...ctx, only: open })).map((one) => [one.id, one]))
-  return first.map((one) => second.get(one.id) ?? one)
+  let results = await checkCluster(ctx)
+  let before = ''
+  for (let looks = 1; looks < mostLooks && openOf(results).length > 0 && pictureOf(results) !== before; looks++) {
+    before = pictureOf(results)
+    await setTimeout(pauseMs, undefined, ctx.signal ? { signal: ctx.signal } : {}).catch((error: unknown) => {
+      throw ctx.signal?.reason ?? error
+    })
+    const again = await checkCluster({ ...ctx, only: openOf(results).map(({ id }) => id) })
+    results = results.map((result) => again.find(({ id }) => id === result.id) ?? result)
+  }
+  return results
 }

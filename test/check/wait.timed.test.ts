@@ -107,6 +107,38 @@ describe('a check', () => {
     const asked = confirmCluster(context({ signal: AbortSignal.timeout(700) }))
     await expect(asked).rejects.toThrow(/timeout|aborted/i)
   })
+
+  /** Each look finds the next of these machines down. Returns the evidence of what fails, and the number of looks. */
+  const confirmWith = async (...addresses: string[]) => {
+    let looks = 0
+    const next = (): void => {
+      world.down.clear()
+      world.takeDown(...addresses.slice(looks, ++looks))
+    }
+    const claim = claimsOf(demo).find(({ id }) => id === 'control-plane/ready')
+    const { evaluate } = claim
+    const spy = vi.spyOn(claim, 'evaluate').mockImplementation((...args) => {
+      next()
+      return evaluate(...args)
+    })
+    onTestFinished(() => spy.mockRestore())
+    next()
+    const [{ verdict, evidence }] = await confirmCluster(context({ only: ['control-plane/ready'] }))
+    return { verdict, evidence, looks: looks - 1 }
+  }
+
+  it('does not report machines that each miss one check', async () => {
+    expect(await confirmWith('10.99.0.21', '10.99.0.22')).toMatchObject({ verdict: 'True', looks: 3 })
+  })
+
+  it('reports a machine that fails twice in a row without a further check', async () => {
+    const found = await confirmWith('10.99.0.21', '10.99.0.22', '10.99.0.22')
+    expect(found).toEqual({ verdict: 'False', evidence: expect.stringContaining('cp-2'), looks: 3 })
+  })
+
+  it('reports failures that go on changing', async () => {
+    expect(await confirmWith(...[21, 22, 23, 21, 22].map((last) => `10.99.0.${last}`))).toMatchObject({ verdict: 'False', looks: 4 })
+  })
 })
 
 describe('waiting', () => {

@@ -70,7 +70,7 @@ export const status = (
     return { ...seen, setAside: await lookForSetAside((name) => session.fleet.machine(name), observed, options.signal) }
   })
 
-/** Evaluates every claim about the cluster. Claims that do not hold are checked twice before they are reported. */
+/** Evaluates every claim about the cluster. Claims that do not hold are checked again before they are reported. */
 export const check = (file: string | undefined, options: VerbOptions): Promise<(CheckResult | NotApplicable)[]> =>
   withReader(file, options, async (session) => {
     await logIn(session)
