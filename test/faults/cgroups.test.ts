@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { packageFile } from '../../src/package.js'
 
-/** The functions for control groups, with plain files in the formats of the kernel. test/changes/overload.test.ts uses real groups. */
+/** The functions for control groups, with plain files in the formats of the kernel. test/lab/drill.test.ts uses real groups. */
 
 let dir: string
 const pod = 'kubepods/pod1'

@@ -354,7 +354,7 @@ describe('every field of the cluster file has an effect', () => {
     const all = fieldTable()
       .filter(({ path, type }) => type !== 'mapping' && type !== 'list of mappings' && path.includes('.'))
       .map((one) => one.path)
-      // These need an API server: test/steps/addons.real.test.ts and test/changes/charts.test.ts.
+      // These need an API server: test/steps/addons.real.test.ts and test/steps/charts.real.test.ts.
       .filter((path) => !path.startsWith('spec.addons.'))
     const isMapping = (path: string): boolean =>
       fieldTable().some((one) => one.path === path && one.type === 'mapping' && !all.some((other) => other.startsWith(`${path}.`)))
