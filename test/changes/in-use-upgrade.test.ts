@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { knownVersions } from '../../src/config/versions.js'
+import { journalOf } from '../../src/operate/state/state.js'
 import { clusterInUse } from '../in-use/shop.js'
 import { started, whenNewAuthoritySigns } from '../lab/clusters.js'
 import { accessOf, startKeptWriters, writerNames } from '../lab/kept-writers.js'
@@ -53,17 +54,24 @@ const atSecondControlPlane = () => {
   return (event) => started('control-plane/start/')(event) && ++count === 2
 }
 
-/** Runs a command while clients use the application and write to the API. `before` runs while they already do. */
-const expectUnnoticed = async (args, before = async () => {}) => {
+/** The steps that the last command is running, for the report of a failed write. The last line of the journal can be incomplete. */
+const runningSteps = () => {
   const steps = new Set()
-  const onEvent = ({ type, step }) => {
+  const lines = readFileSync(journalOf(name, 'lab', state), 'utf8').split('\n')
+  for (const { type, step } of lines.slice(0, -1).map((line) => JSON.parse(line))) {
+    if (type === 'run.started') steps.clear()
     if (type === 'step.started') steps.add(step)
     if (type === 'step.done') steps.delete(step)
   }
+  return [...steps].join(' ')
+}
+
+/** Runs a command while clients use the application and write to the API. `before` runs while they already do. */
+const expectUnnoticed = async (args, before) => {
   const visitor = await startVisitor()
-  const writers = startKeptWriters(accessOf(join(state, 'labs', name, 'cluster', 'kubeconfig'), token), () => [...steps].join(' '))
+  const writers = startKeptWriters(accessOf(join(state, 'labs', name, 'cluster', 'kubeconfig'), token), runningSteps)
   await before()
-  const { exit, out, err } = await run([...args, '-o', 'events'], { onEvent })
+  const { exit, out, err } = await run([...args, '-o', 'json'])
   const [written, visits] = await Promise.all([writers.stop(), visitor.stop()])
   expect(exit, out.slice(-3000) + err).toBe(0)
   expect(Math.min(written.writes, visits.length)).toBeGreaterThan(100)
@@ -71,7 +79,12 @@ const expectUnnoticed = async (args, before = async () => {}) => {
   expect.soft(visits.filter((line) => line !== 'ok')).toEqual([])
   await expectWorking()
   await expectEdits()
-  return out.split('\n').flatMap((line) => (line.startsWith('{') ? [JSON.parse(line)] : []))
+
+  const { checks, clients } = JSON.parse(out)
+  expect(new Set(checks.map(({ verdict }) => verdict))).toEqual(new Set(['True']))
+  const measured = clients.find((client) => client.name === 'new connection, one retry')
+  expect(measured.requests).toBeGreaterThan(100)
+  expect(measured.failed).toBeLessThan(measured.requests / 10)
 }
 
 describe('a cluster with an application, under load', () => {
@@ -83,13 +96,11 @@ describe('a cluster with an application, under load', () => {
 
   it('is upgraded, also if the command is killed while it changes the second control plane', async () => {
     const upgrade = ['upgrade', file, '--accept-loss']
-    const events = await expectUnnoticed(upgrade, async () => {
+    await expectUnnoticed(upgrade, async () => {
       await killedAt(upgrade, atSecondControlPlane())
       expect(readFileSync(file, 'utf8')).toContain(`kubernetesVersion: ${to}`)
       expect(await versions()).toContain(from)
     })
-    const { clients } = events.find(({ type }) => type === 'clients.measured')
-    expect(clients.find((client) => client.name === 'new connection, one retry').requests).toBeGreaterThan(100)
     expect(await versions()).toEqual([to])
     await ok(['check', file])
   })
