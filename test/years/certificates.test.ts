@@ -49,28 +49,29 @@ it(
       )
     const endMs = Date.now() + years * yearS * 1000
     const failures: string[] = []
+    const checks: string[] = []
+    const goesOn = (): boolean => Date.now() < endMs && failures.length + checks.length === 0
     let [requests, retried] = [0, 0]
     const use = async (): Promise<void> => {
-      while (Date.now() < endMs) {
+      while (goesOn()) {
         requests++
         const first = await attempt()
         const second = first && (await attempt())
         if (first) retried++
-        if (second) failures.push(`${new Date().toISOString()} ${first}, then ${second}`)
+        if (second) failures.push(`${new Date().toISOString()} ${first}, then ${second}\n${etcdWarnings(state)}`)
         await sleep(100)
       }
     }
-    const checks: string[] = []
     const look = async (): Promise<void> => {
-      while (Date.now() < endMs) {
+      while (goesOn()) {
         const { exit, out } = await run(['check', path])
         if (exit !== 0) checks.push(`${new Date().toISOString()}\n${out}${etcdWarnings(state)}`)
         await sleep(20_000)
       }
     }
     await Promise.all([use(), look()])
-    console.log(`${requests} requests in ${years} years, ${retried} of them sent twice`)
-    expect(failures).toEqual([])
+    console.log(`${requests} requests, ${retried} of them sent twice`)
+    expect.soft(failures).toEqual([])
     expect(checks).toEqual([])
   },
   (years * yearS + 600) * 1000,
