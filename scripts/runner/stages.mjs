@@ -3,6 +3,7 @@ import { projectOf } from './projects.mjs'
 
 /** They upgrade from the minor version before, which has to be compiled. */
 const upgradeFiles = ['hosted', 'in-use-upgrade', 'metrics', 'settings'].map((name) => `test/changes/${name}.test.ts`)
+const operatorsFile = 'test/years/second-operator.test.ts'
 
 /** Debian packages that tests use on this computer. quorate installs those that it needs itself. */
 const tools = [
@@ -50,7 +51,8 @@ export const stages = [
   { name: 'vm-kernel', command: prepared('vm-kernel'), minutes: 60, root: true },
   { name: 'vm', owns: of('vm'), minutes: 90, needs: ['bundle', 'vm-kernel'], machines: true },
   { name: 'vm-drill', owns: of('vm-drill'), minutes: 180, needs: ['bundle', 'vm-kernel'], machines: true },
-  { name: 'years', owns: of('years'), minutes: 90, needs: ['bundle', 'old-bundle'], machines: true },
+  { name: 'years', owns: (file) => of('years')(file) && file !== operatorsFile, minutes: 90, needs: ['bundle'], machines: true },
+  { name: 'operators', owns: (file) => file === operatorsFile, minutes: 90, needs: ['bundle', 'old-bundle'], machines: true },
   { name: 's3-server', command: prepared('s3-server'), minutes: 30 },
   { name: 's3', owns: of('s3'), minutes: 10, needs: ['build', 's3-server'], alone: true },
 ]
@@ -63,5 +65,5 @@ export const sets = {
   fixed,
   ci: ['in-use', 'test/changes/unpinned-versions.test.ts'],
   all: [...fixed, 'debian', 'in-use', 'lab', 'upgrade', 'changes'],
-  long: ['vm', 'vm-drill', 'years', 's3'],
+  long: ['vm', 'vm-drill', 'years', 'operators', 's3'],
 }
