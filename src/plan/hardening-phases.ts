@@ -1,6 +1,5 @@
 import { type Cluster, nodes } from '../model/cluster.js'
 import { enforcesBaseline } from '../model/hardened.js'
-import type { PhaseId } from './phase-ids.js'
 import { all, phase, type Stage, same } from './phases.js'
 
 /** Only for a cluster that has the hardened profile, or loses it. */
@@ -20,16 +19,8 @@ export const hardeningStage = (cluster: Cluster): Stage => ({
       same('control-plane/start'),
     ]),
   ],
+  delays: {
+    'control-plane/start': [all('hardening/exempt')],
+    'claims/hold': [all('hardening/namespaces'), all('hardening/files')],
+  },
 })
-
-const waitsFor: Partial<Record<PhaseId, PhaseId[]>> = {
-  'control-plane/start': ['hardening/exempt'],
-  'claims/hold': ['hardening/namespaces', 'hardening/files'],
-}
-
-/** The stages of building a cluster, with those of the profile before the health checks. */
-export const withHardening = (stages: readonly Stage[], cluster: Cluster): Stage[] =>
-  stages.flatMap((stage) => [
-    ...(stage.id === 'claims' ? [hardeningStage(cluster)] : []),
-    { ...stage, phases: stage.phases.map((one) => ({ ...one, needs: [...one.needs, ...(waitsFor[one.id] ?? []).map(all)] })) },
-  ])

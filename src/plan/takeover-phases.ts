@@ -1,6 +1,5 @@
 import { hasVirtualIp, nodes } from '../model/cluster.js'
-import type { PhaseId } from './phase-ids.js'
-import { all, type Need, oneByOne, phase, type Stage, same } from './phases.js'
+import { all, oneByOne, phase, type Stage, same } from './phases.js'
 
 /** What a change has to do because kubeadm built the cluster. */
 export interface TakeoverNeeds {
@@ -14,7 +13,7 @@ export interface TakeoverNeeds {
   renamed?: readonly string[]
 }
 
-export const takeoverStage = ({ machines, changesProxyMode, renamed = [] }: TakeoverNeeds): Stage => {
+export const takeoverStage = ({ machines, changesProxyMode, releasesPort, renamed = [] }: TakeoverNeeds): Stage => {
   const isOpen = (): boolean => machines.length > 0
   return {
     id: 'takeover',
@@ -50,24 +49,14 @@ export const takeoverStage = ({ machines, changesProxyMode, renamed = [] }: Take
         applies: () => changesProxyMode,
       }),
     ],
+    delays: {
+      'machines/renew': [all('takeover/backup'), same('takeover/files')],
+      'machines/upload': [all('takeover/names')],
+      'nodes/drain': [all('takeover/balancers')],
+      'machines/install': [all('takeover/balancers')],
+      'balancer/peers': [all('takeover/balancers')],
+      'balancer/start': releasesPort ? [same('control-plane/start')] : [],
+      'claims/hold': [all('takeover/pods'), all('takeover/proxy-rules')],
+    },
   }
-}
-
-/** The stages of building a cluster, with those of the takeover before them. */
-export const withTakeover = (stages: readonly Stage[], needs: TakeoverNeeds): Stage[] => {
-  const waitsFor: Partial<Record<PhaseId, Need[]>> = {
-    'machines/renew': [all('takeover/backup'), same('takeover/files')],
-    'machines/upload': [all('takeover/names')],
-    'nodes/drain': [all('takeover/balancers')],
-    'machines/install': [all('takeover/balancers')],
-    'balancer/peers': [all('takeover/balancers')],
-    'balancer/start': needs.releasesPort ? [same('control-plane/start')] : [],
-    'claims/hold': [all('takeover/pods'), all('takeover/proxy-rules')],
-  }
-  const waiting = stages.map((stage) => ({
-    ...stage,
-    phases: stage.phases.map((one) => ({ ...one, needs: [...one.needs, ...(waitsFor[one.id] ?? [])] })),
-  }))
-  const stage = takeoverStage(needs)
-  return needs.machines.length > 0 || needs.changesProxyMode || needs.renamed?.length ? [stage, ...waiting] : waiting
 }

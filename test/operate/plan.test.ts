@@ -8,8 +8,8 @@ import { planTree, runTree } from '../../src/operate/change/engine.js'
 import { recordApplied } from '../../src/operate/state/applied.js'
 import { addonStage } from '../../src/plan/addon-phases.js'
 import { expand } from '../../src/plan/expand.js'
-import { bootstrap } from '../../src/plan/phases.js'
 import { stepWork } from '../../src/steps/work.js'
+import { bootstrap } from '../plan/bootstrap.js'
 import { fakeWorld } from './fake-world.js'
 
 const sized = (controlPlanes: number, workers: number, balancers: number, balancer: BalancerKind = 'haproxy-keepalived'): Cluster => {

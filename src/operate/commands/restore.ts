@@ -58,11 +58,10 @@ export const restore = async (
     await takeSavedKeys(context, contents)
     const result = await reconcile(context, {
       beginsAgain: true,
-      keepsAddons: true,
+      addons: 'none',
       absent,
       restore: { stages: [...restoreStages, ...followStages], work: { ...restoreWork(data, reached), ...followWork(reached, absent) } },
     })
-    if (!isTrial) await warnOfOtherAddons(context)
     for (const name of absent) {
       const text = 'was left out, because it does not respond. When it runs again, reboot it and run quorate apply'
       options.emit({ type: 'note', level: 'warning', text, machine: name })
@@ -78,6 +77,7 @@ export const restore = async (
       ...(await examineSavedEncryption(context, contents)),
     ],
     run,
+    warnOfRest: isTrial ? undefined : warnOfOtherAddons,
     outcomeOf: outcomeOfApply,
   }
   try {

@@ -5,12 +5,13 @@ import { problemError } from '../../model/problem.js'
 import { keepEncryption, makeKey, reading } from '../../pki/encryption.js'
 import { readEncryption } from '../../render/encryption.js'
 import { requireRunning } from '../access/running.js'
+import { findTarget } from '../access/target.js'
 import type { Context } from '../change/context.js'
 import { change } from '../change/path.js'
 import type { ApplyOptions } from '../options.js'
 import { outcomeOfApply, proposalToApply } from '../reconcile/applying.js'
+import { withoutOtherEdits } from '../reconcile/other-edits.js'
 import { type ApplyResult, reconcile } from '../reconcile/reconcile.js'
-import { appliedTarget } from './rotate-ca.js'
 
 export interface KeyRotated {
   cluster: string
@@ -26,7 +27,7 @@ export interface KeyRotated {
  * secrets-not-encrypted and cluster-unhealthy before any change, and the errors of `apply`.
  */
 export const rotateKey = async (file: string | undefined, options: ApplyOptions): Promise<KeyRotated> => {
-  const target = await appliedTarget(file, options)
+  const target = await withoutOtherEdits(await findTarget(file, options.emit), options.emit)
   const { cluster, state } = target
   await requireRunning(target, 'secrets rotate-key NAME')
   const run = async (context: Context<ApplyOptions>): Promise<ApplyResult> => {

@@ -1,22 +1,20 @@
 import { enforcesBaseline, isHardened } from '../../model/hardened.js'
-import { withHardening } from '../../plan/hardening-phases.js'
+import { hardeningStage } from '../../plan/hardening-phases.js'
 import { exemptWorkloads, removeExemptions } from '../../steps/hardening/pod-security.js'
 import { protectFiles } from '../../steps/hardening/private-files.js'
 import type { Session } from '../access/session.js'
-import type { Tree } from '../change/engine.js'
+import type { Contribution } from '../change/contribution.js'
 import { possibleFiles } from '../state/applied.js'
 
-/** Adds the phases of the hardened profile to the tree of a cluster that has it, or may have had it. */
-export const hardeningTree = async ({ cluster, state }: Session, tree: Tree): Promise<Tree> => {
+/** The phases of the hardened profile, for a cluster that has it, or may have had it. */
+export const hardening = async ({ cluster, state }: Session): Promise<Contribution> => {
   const files = await possibleFiles(state)
-  if (![cluster, ...files].some(isHardened)) return tree
+  if (![cluster, ...files].some(isHardened)) return {}
   const [running] = files
   const { before, after } = exemptWorkloads(running !== undefined && !enforcesBaseline(running))
   return {
-    ...tree,
-    stages: withHardening(tree.stages, cluster),
+    stages: [hardeningStage(cluster)],
     work: {
-      ...tree.work,
       'hardening/exempt': before,
       'hardening/namespaces': enforcesBaseline(cluster) ? after : removeExemptions,
       'hardening/files': protectFiles,

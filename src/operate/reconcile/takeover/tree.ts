@@ -1,19 +1,17 @@
 import { type Cluster, controlPlanes, nodes, sameMachine } from '../../../model/cluster.js'
 import { hasKubeProxy } from '../../../model/node.js'
-import { withTakeover } from '../../../plan/takeover-phases.js'
+import { takeoverStage } from '../../../plan/takeover-phases.js'
 import { isColocated } from '../../../render/endpoint.js'
 import { listensEverywhere } from '../../../render/kept.js'
 import { takeOverBalancers } from '../../../steps/balancer-takeover.js'
 import type { Adopted } from '../../../steps/context.js'
-import type { StepWork } from '../../../steps/step.js'
 import { serveNewNames } from '../../../steps/takeover/api-names.js'
 import { withKubernetesService, withoutSpareSlice } from '../../../steps/takeover/kubernetes-service.js'
 import { setOwnersFilesAside } from '../../../steps/takeover/owners-files.js'
 import { removeFormerProxyRules } from '../../../steps/takeover/proxy-rules.js'
 import { readyPodsWork } from '../../../steps/takeover/ready-pods.js'
-import { stepWork } from '../../../steps/work.js'
 import type { Session } from '../../access/session.js'
-import type { Tree } from '../../change/engine.js'
+import type { Contribution } from '../../change/contribution.js'
 import { possibleFiles } from '../../state/applied.js'
 import { keepTakeover, readTakeover, type Takeover } from '../../state/takeover.js'
 import { formerEntry } from '../pinned-clients.js'
@@ -42,8 +40,8 @@ const releasesPort = (running: Cluster, wanted: Cluster): boolean =>
       running.machines.some((before) => sameMachine(before, machine) && listensEverywhere(running, before)),
   )
 
-/** Adds the phases of the takeover, and of the end of what was kept, to the tree of a cluster that kubeadm built. */
-export const takeoverTree = async (session: Session, tree: Tree): Promise<Tree> => {
+/** The phases of the takeover, and of the end of what was kept, for a cluster that kubeadm built. */
+export const takeoverOfKubeadm = async (session: Session): Promise<Contribution> => {
   const { cluster, ctx, connections, state } = session
   const files = await possibleFiles(state)
   const needs = {
@@ -53,15 +51,15 @@ export const takeoverTree = async (session: Session, tree: Tree): Promise<Tree> 
     releasesPort: files.some((running) => releasesPort(running, cluster)),
   }
   const pods = readyPodsWork(nodes(cluster).flatMap(({ name }) => (needs.machines.includes(name) ? [name] : [])))
-  const usual = (phase: string): StepWork => stepWork[phase] as StepWork
+  const hasStage = needs.machines.length > 0 || needs.renamed.length > 0 || needs.changesProxyMode || needs.releasesPort
   return {
-    ...tree,
-    stages: withTakeover(tree.stages, needs),
+    stages: hasStage ? [takeoverStage(needs)] : [],
+    around: {
+      'machines/configure': pods.noting,
+      'control-plane/start': (start) => pods.noting(withKubernetesService(start, connections?.apiServers ?? new Map())),
+      'cluster/objects': withoutSpareSlice,
+    },
     work: {
-      'machines/configure': pods.noting(usual('machines/configure')),
-      'control-plane/start': pods.noting(withKubernetesService(usual('control-plane/start'), connections?.apiServers ?? new Map())),
-      'cluster/objects': withoutSpareSlice(usual('cluster/objects')),
-      ...tree.work,
       'takeover/backup': backupWork(session),
       'takeover/names': serveNewNames,
       'takeover/files': setOwnersFilesAside,
