@@ -135,6 +135,42 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
     expect(await lost(evicting)).toEqual([])
   })
 
+  it('names the DaemonSets that no longer select a node with other labels', async () => {
+    await declare(withWorker({ labels: { tier: 'db' } }))
+    const requiring = (expression) => ({
+      affinity: {
+        nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [{ matchExpressions: [expression] }] } },
+      },
+    })
+    const placements = {
+      affinity: requiring({ key: 'tier', operator: 'In', values: ['db', 'cache'] }),
+      exclusion: requiring({ key: 'edge', operator: 'DoesNotExist' }),
+      selector: { nodeSelector: { tier: 'db' } },
+    }
+    for (const [name, placement] of Object.entries(placements)) {
+      const [type, metadata] = [
+        { apiVersion: 'apps/v1', kind: 'DaemonSet' },
+        { name, namespace: 'default' },
+      ]
+      const containers = [{ name, image: 'none' }]
+      const template = { metadata: { labels: { name } }, spec: { ...placement, containers } }
+      const owner = await server.client.create({ ...type, metadata, spec: { selector: { matchLabels: { name } }, template } })
+      const ownerReferences = [{ ...type, name, uid: owner.metadata.uid, controller: true }]
+      await server.client.create({
+        apiVersion: 'v1',
+        kind: 'Pod',
+        metadata: { ...metadata, ownerReferences },
+        spec: { nodeName: 'w-2', containers },
+      })
+    }
+    const lost = async (labels) =>
+      ((await observe(withWorker({ labels }))).losses ?? []).map(({ application }) => application.split('/')[1])
+    expect(await lost({})).toEqual(['affinity', 'selector'])
+    expect(await lost({ tier: 'cache' })).toEqual(['selector'])
+    expect(await lost({ tier: 'db', edge: 'yes' })).toEqual(['exclusion'])
+    expect(await lost({ tier: 'db', disk: 'ssd' })).toEqual([])
+  })
+
   it('removes CoreDNS only with --accept-loss, and leaves a replacement alone', async () => {
     const step = withSwitchedOff(declareObjects)
     const on = { ...stacked(), loadBalancer: undefined }
