@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { Cluster, MachineSpec, Role } from '../../src/model/cluster.js'
+import { registrationStage } from '../../src/operate/reconcile/deleted-nodes.js'
 import { addonStage } from '../../src/plan/addon-phases.js'
 import { expand, inOrder } from '../../src/plan/expand.js'
 import { hardeningStage } from '../../src/plan/hardening-phases.js'
@@ -77,6 +78,7 @@ describe('expand', () => {
       labStage,
       imagesStage,
       addonStage,
+      registrationStage,
       hardeningStage(stacked),
       leaveStage(stacked, []),
       bootstrap,

@@ -7,6 +7,7 @@ import { type Contribution, treeOf } from '../change/contribution.js'
 import type { Tree } from '../change/engine.js'
 import { addons } from './addons.js'
 import type { BuildOptions } from './build-options.js'
+import { deletedNodes } from './deleted-nodes.js'
 import { removedMachines } from './former-machines.js'
 import { hardening } from './hardening.js'
 import { type LabPart, labMachines } from './lab-machines.js'
@@ -39,6 +40,7 @@ export const applyTree = async (
     core.workers,
     core.etcdMembers,
     core.services,
+    await deletedNodes(session, absent),
     await addons(session, options),
     await hardening(session),
     restore ?? {},
