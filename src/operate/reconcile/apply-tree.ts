@@ -11,6 +11,7 @@ import { deletedNodes } from './deleted-nodes.js'
 import { removedMachines } from './former-machines.js'
 import { hardening } from './hardening.js'
 import { type LabPart, labMachines } from './lab-machines.js'
+import { nodeTrials } from './node-trials.js'
 import { isDowngrade } from './possible.js'
 import { takeoverOfKubeadm } from './takeover/tree.js'
 
@@ -38,6 +39,7 @@ export const applyTree = async (
     core.hostedControlPlane,
     controlPlanes(session),
     core.workers,
+    await nodeTrials(session),
     core.etcdMembers,
     core.services,
     await deletedNodes(session, absent),
