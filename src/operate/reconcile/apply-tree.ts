@@ -42,7 +42,7 @@ export const applyTree = async (
     await nodeTrials(session),
     core.etcdMembers,
     core.services,
-    await deletedNodes(session, absent),
+    await deletedNodes(session, options),
     await addons(session, options),
     await hardening(session),
     restore ?? {},

@@ -1,7 +1,7 @@
 import { until } from '../../base/until.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
 import { askApiServer } from '../../drain/access.js'
-import { nodes, sameMachine, withoutMachines } from '../../model/cluster.js'
+import { type MachineSpec, nodes, sameMachine, withoutMachines } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
 import { all, phase, type Stage } from '../../plan/phases.js'
 import { askApi } from '../../steps/ask-api.js'
@@ -10,6 +10,7 @@ import type { StepWork } from '../../steps/step.js'
 import type { Session } from '../access/session.js'
 import type { Contribution } from '../change/contribution.js'
 import { readApplied } from '../state/applied.js'
+import type { BuildOptions } from './build-options.js'
 
 export const registrationStage: Stage = {
   id: 'registration',
@@ -27,10 +28,12 @@ export const registrationStage: Stage = {
 
 const seconds = 90
 
-/** A kubelet creates the CSINode when it registers, and Kubernetes deletes it with the node. */
+/** A kubelet creates the CSINode when it registers, and Kubernetes deletes it some time after the node that owns it. */
 const unregistered = async (client: KubernetesClient, names: readonly string[]): Promise<string[]> => {
-  const { items } = await client.list('/apis/storage.k8s.io/v1/csinodes')
-  return names.filter((name) => !items.some(({ metadata }) => metadata.name === name))
+  const [present, registered] = await Promise.all([client.list('/api/v1/nodes'), client.list('/apis/storage.k8s.io/v1/csinodes')])
+  const owners = registered.items.flatMap(({ metadata }) => (metadata.ownerReferences ?? []) as { uid: string }[])
+  const whole = present.items.filter(({ metadata }) => owners.some(({ uid }) => uid === metadata.uid))
+  return names.filter((name) => !whole.some(({ metadata }) => metadata.name === name))
 }
 
 const registerAgain = (names: readonly string[]): StepWork => ({
@@ -56,10 +59,14 @@ const registerAgain = (names: readonly string[]): StepWork => ({
  * A kubelet registers only when it starts. After `kubectl delete node`, it reports to the node that quorate declares, but without what CSI
  * volumes need.
  */
-export const deletedNodes = async ({ cluster, state, ctx, excused }: Session, absent: readonly string[]): Promise<Contribution> => {
+export const deletedNodes = async ({ cluster, state, excused }: Session, { absent = [], restore }: BuildOptions): Promise<Contribution> => {
   const applied = await readApplied(state)
-  if (!applied || !(await ctx.inService())) return {}
-  const present = nodes(withoutMachines(cluster, [...absent, ...(excused?.workers ?? [])]))
-  const names = present.flatMap((machine) => (nodes(applied.cluster).some((known) => sameMachine(known, machine)) ? [machine.name] : []))
+  if (!applied) return {}
+  // A machine that joins registers by itself. A restore creates the node of a machine with another address again.
+  const isKnown = (machine: MachineSpec): boolean =>
+    nodes(applied.cluster).some((known) => (restore ? known.name === machine.name : sameMachine(known, machine)))
+  const names = nodes(withoutMachines(cluster, [...absent, ...(excused?.workers ?? [])]))
+    .filter(isKnown)
+    .map(({ name }) => name)
   return { stages: [registrationStage], work: { 'nodes/register': registerAgain(names) } }
 }
