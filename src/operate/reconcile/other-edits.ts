@@ -5,6 +5,7 @@ import { problemError } from '../../model/problem.js'
 import { reachedAs, type Target, targetOf } from '../access/place.js'
 import type { Context } from '../change/context.js'
 import { readApplied, readIntended } from '../state/applied.js'
+import { isUnfinished, readTakeover } from '../state/takeover.js'
 
 /** Names what a command applies only because it is in the file. */
 export const warnOfOtherEdits = ({ baseline: { applied }, options: { emit } }: Context, inFile: Cluster): void => {
@@ -27,8 +28,9 @@ export const withoutOtherEdits = async ({ cluster, state }: Target, emit: Emit):
   return targetOf(reachedAs(cluster, last), state.place)
 }
 
-/** Whether a change of the settings or machines has not been completed. Then only the file says whether it continues or is reverted. */
+/** Whether a takeover or a change of the settings or machines has not been completed. Then only the file says whether it continues or is reverted. */
 export const isHalfApplied = async ({ state }: Target): Promise<boolean> => {
+  if (isUnfinished(await readTakeover(state))) return true
   const [applied, begun] = await Promise.all([readApplied(state), readIntended(state)])
   return begun !== undefined && (!applied || changedFields(applied.cluster, begun.cluster).length > 0)
 }
