@@ -19,6 +19,7 @@ import {
 import { endpointHasAddress, endpointName, extraNames } from './rules/endpoint-names.js'
 import { etcdFlags } from './rules/etcd-settings.js'
 import { etcdEndpoints, etcdPrefix } from './rules/external-etcd.js'
+import { featureGates } from './rules/feature-gates.js'
 import { backupCredentials, backupPossible, etcdFiles, networkManifest, settingFiles, sshFiles } from './rules/files.js'
 import { endpointIsFree, hostedMembers, hostedNetwork, hostedService, hostIsAvailable, nodePorts } from './rules/hosted.js'
 import { keptParts } from './rules/keep.js'
@@ -27,6 +28,8 @@ import { labelsAndTaints, placeForMetallb } from './rules/labels.js'
 import { etcdNotMixed, oddMembers, oneEtcd, redundancy, rolesOnce, someControlPlane, someEtcd, stackedComplete } from './rules/members.js'
 import { metricsPossible } from './rules/metrics.js'
 import { clusterName, machineNames, uniqueNames, zoneNames } from './rules/names.js'
+import { oidcFlags } from './rules/oidc.js'
+import { addressForEachPod, partForEachNode } from './rules/pod-addresses.js'
 import { addressPools, dnsReplicas } from './rules/pools.js'
 import type { Rule, Subject } from './rules/rule.js'
 import { hardenedProfile } from './rules/security.js'
@@ -39,6 +42,7 @@ const rules: readonly Rule[] = [
   ...[clusterName, machineNames, zoneNames, uniqueNames],
   ...[machineAddresses, uniqueAddresses],
   ...[subnetTexts, disjointSubnets, podBlocks, serviceSubnetSize, dnsDomain],
+  ...[partForEachNode, addressForEachPod],
   ...[zoneSubnetTexts, machinesInZoneSubnets, partsCrossRouters],
   ...[
     endpointAddress,
@@ -52,7 +56,7 @@ const rules: readonly Rule[] = [
   ],
   ...[endpointName, extraNames, endpointHasAddress],
   ...[someControlPlane, someEtcd, oneEtcd, oddMembers, stackedComplete, etcdNotMixed, redundancy, rolesOnce],
-  ...[etcdFlags, controlPlaneFiles, controlPlanePatches, anonymousHealthChecks],
+  ...[etcdFlags, controlPlaneFiles, controlPlanePatches, anonymousHealthChecks, oidcFlags, featureGates],
   ...[someBalancer, oddBalancers, balancerAddresses, balancerHasUse],
   ...[kubeletSettings, kubeProxySettings, dnsSettings, labelsAndTaints, placeForMetallb],
   ...[zonesComplete, severalZones, kindsSpread, membersSpread, balancersSpread],

@@ -11,11 +11,12 @@ depends. The component checks the rest when it starts. If it fails then, it gets
     exit: 2,
   },
   'unusable-control-plane-setting': {
-    title: 'File or patch cannot be used',
+    title: 'Flag, file or patch cannot be used',
     message: '{field} cannot be used',
     remedy: '{reason}',
     explain: `Files are copied to /etc/kubernetes/quorate on each control plane, so their names must differ. Patches have the names
-that kubeadm requires, and change only static pods.`,
+that kubeadm requires, and change only static pods. Components of Kubernetes do not start with a feature gate that their
+version no longer has, and the API server does not start with invalid flags for OIDC.`,
     exit: 2,
   },
   'health-checks-need-anonymous': {
