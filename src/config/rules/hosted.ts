@@ -149,7 +149,7 @@ const weaknesses = (hosted: Hosted): string[] => {
     ...(!host.etcd.external && etcdMachines(host).length < 3
       ? [etcdMachines(host).length === 2 ? 'two etcd members' : 'one etcd member']
       : []),
-    ...(hostedReplicas(hosted) < hosted.replicas ? [`${count} nodes for ${hosted.replicas} replicas`] : []),
+    ...(hostedReplicas(hosted) < hosted.replicas ? [`${count === 1 ? 'one node' : `${count} nodes`} for ${hosted.replicas} replicas`] : []),
     ...(hosted.replicas < 2 ? ['a single replica'] : []),
     ...(zones.size === 1 ? ['a single zone'] : []),
   ]
