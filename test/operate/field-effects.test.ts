@@ -253,6 +253,7 @@ const effects: Record<string, Effect> = {
   'spec.proxy.username': { value: 'puller', text: '//puller:', with: withProxy({ password: { file: 'credentials' } }) },
   'spec.proxy.password': { value: { file: 'credentials' }, text: 'my-key@', with: withProxy({ username: 'me' }) },
   'spec.proxy.password.env': { value: 'PATH', text: '%2Fbin', with: withProxy({ username: 'me' }) },
+  'spec.proxy.password.file': { value: 'credentials', text: 'my-key@', with: withProxy({ username: 'me' }) },
   'spec.proxy.noProxy': { value: ['.near.example'], text: ',.near.example', with: withProxy({}) },
   'spec.proxy.apiServer': { value: true, text: 'name: HTTPS_PROXY', with: withProxy({}) },
   'spec.firewall.ports[].port': { value: 8443, text: 'tcp:8443:cluster', with: withPort() },
@@ -263,6 +264,7 @@ const effects: Record<string, Effect> = {
   'spec.metrics.statsPage.user': { value: 'viewer', text: 'stats-user\nviewer', with: withStatsPage() },
   'spec.metrics.statsPage.password': { value: { file: 'credentials' }, text: '\nLOGIN=', with: { 'spec.metrics.enabled': true } },
   'spec.metrics.statsPage.password.env': { value: 'PATH', text: '\nLOGIN=', with: { 'spec.metrics.enabled': true } },
+  'spec.metrics.statsPage.password.file': { value: 'credentials', text: '\nLOGIN=', with: { 'spec.metrics.enabled': true } },
   'spec.keep.unverifiedKubelets': { value: true, text: 'kubelet-certificate-authority', removes: true },
   'spec.keep.kubeProxy.mode': { value: 'ipvs', text: 'mode: ipvs', with: { 'spec.keep.kubeProxy.image': 'my/proxy:v1' } },
   'spec.keep.kubeProxy.image': { value: 'my/proxy:v1', text: '"image":"my/proxy:v1"', with: { 'spec.keep.kubeProxy.mode': 'ipvs' } },
@@ -356,6 +358,8 @@ describe('every field of the cluster file has an effect', () => {
       .map((one) => one.path)
       // These need an API server: test/steps/addons.real.test.ts and test/steps/charts.real.test.ts.
       .filter((path) => !path.startsWith('spec.addons.'))
+      // These need containerd: test/real/registries.test.ts.
+      .filter((path) => !path.startsWith('spec.registries.'))
     const isMapping = (path: string): boolean =>
       fieldTable().some((one) => one.path === path && one.type === 'mapping' && !all.some((other) => other.startsWith(`${path}.`)))
     const maps = Object.keys(effects).filter((path) => path.includes('.extraArgs.') || isMapping(path))
