@@ -1,9 +1,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import { parse } from 'yaml'
+import { isMapping } from '../base/merge.js'
 import type { Cluster } from '../model/cluster.js'
 import { toYaml } from './to-yaml.js'
-
-const isMapping = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null && !Array.isArray(value)
 
 const pathsOf = (path: string, from: unknown, to: unknown): string[] => {
   if (isDeepStrictEqual(from, to)) return []
