@@ -1,9 +1,11 @@
 import { existsSync, readFileSync } from 'node:fs'
-import { parseDocument } from 'yaml'
 import { reasonOf } from '../../base/reason.js'
 import { addonDefaults, type Chart } from '../../model/settings/addons.js'
 import { type FieldPath, type Finding, pathText, wrong } from '../finding.js'
-import { manifestObjects } from '../manifest.js'
+import { looseDocuments } from '../loose-yaml.js'
+import { addonObjects } from '../manifest.js'
+import { isMapping } from '../walk.js'
+import { manifestFile } from './files.js'
 import type { Rule } from './rule.js'
 
 const at = (...path: FieldPath): FieldPath => ['spec', 'addons', ...path]
@@ -20,16 +22,18 @@ const parsing = (field: FieldPath, path: string, parse: (text: string) => Findin
 
 export const addonManifests: Rule = ({ cluster }) => {
   const seen = new Set<string>()
-  return (cluster.addons?.manifests ?? []).flatMap((path, i) =>
-    parsing(at('manifests', i), path, (text) =>
-      manifestObjects(text).flatMap(({ kind, metadata: { name, namespace = addonDefaults.namespace } }) => {
-        const key = `${kind} ${namespace}/${name}`
+  return (cluster.addons?.manifests ?? []).flatMap((path, i) => {
+    const unusable = manifestFile(at('manifests', i), path)
+    if (unusable.length > 0) return unusable
+    return parsing(at('manifests', i), path, (text) =>
+      addonObjects(text).flatMap(({ apiVersion, kind, metadata: { name, namespace = addonDefaults.namespace } }) => {
+        const key = `${apiVersion.replace(/[^/]*$/, '')}${kind} ${namespace}/${name}`
         if (seen.has(key)) return [wrong('addon-repeated', at('manifests', i), { of: `${kind} ${name}` })]
         seen.add(key)
         return []
       }),
-    ),
-  )
+    )
+  })
 }
 
 const sourceFault = ({ chart, path, repository, version }: Chart): string | undefined => {
@@ -44,11 +48,25 @@ const sourceFault = ({ chart, path, repository, version }: Chart): string | unde
 }
 
 const requireYaml = (text: string): Finding[] => {
-  const [error] = parseDocument(text, { uniqueKeys: false }).errors
-  // Further lines quote the file, which can contain secrets.
-  if (error && error.code !== 'MULTIPLE_DOCS') throw new Error(error.message.split('\n')[0])
+  looseDocuments(text)
   return []
 }
+
+const leadsIntoList = (values: unknown, [key, ...rest]: readonly string[]): boolean =>
+  key !== undefined && (Array.isArray(values) || (isMapping(values) && leadsIntoList(values[key], rest)))
+
+/** A chart ignores a value that it does not know, and uses its default password. So the further syntax of helm --set is refused. */
+const secretNames = (field: FieldPath, { values, secretValues = {} }: Chart): Finding[] =>
+  Object.keys(secretValues)
+    .filter((name) => /[[\]\\"'=,]/.test(name) || leadsIntoList(values, name.split('.')))
+    .map((name) =>
+      wrong('wrong-type', [...field, name], {
+        field: `a key of ${pathText(field)}`,
+        expected: 'names joined by dots',
+        found: name,
+        about: 'for an item of a list or a name with a dot, use a file in valuesFiles',
+      }),
+    )
 
 export const addonCharts: Rule = ({ cluster }) => {
   const charts = cluster.addons?.charts ?? []
@@ -58,6 +76,7 @@ export const addonCharts: Rule = ({ cluster }) => {
     return [
       ...(reason ? [wrong('chart-source-unclear', at('charts', i), { name: chart.name, reason })] : []),
       ...(names.indexOf(names[i] ?? '') < i ? [wrong('addon-repeated', at('charts', i, 'name'), { of: `the release ${names[i]}` })] : []),
+      ...secretNames(at('charts', i, 'secretValues'), chart),
       ...(chart.valuesFiles ?? []).flatMap((path, n) => parsing(at('charts', i, 'valuesFiles', n), path, requireYaml)),
     ]
   })

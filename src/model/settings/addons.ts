@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { localFileOrFolder, secret, secretFile, text, upstream } from './kinds.js'
+import { localFileOrFolder, localPath, secret, secretFile, text, upstream } from './kinds.js'
 
 export const addonDefaults = { namespace: 'default', timeoutSeconds: 300 } as const
 
@@ -60,7 +60,7 @@ export const addonSettings = {
         .meta({ description: 'Installs kube-network-policies, which enforces NetworkPolicies with the plugin `routed`.', default: false })
         .optional(),
       manifests: z
-        .array(secretFile('A file of Kubernetes objects, relative to this file.'))
+        .array(localPath('A file of Kubernetes objects, relative to this file.'))
         .meta({ description: 'Your own manifests. An object that leaves them is deleted.' })
         .optional(),
       charts: z.array(chart).meta({ description: 'Helm charts, installed in this order by the helm on this computer.' }).optional(),

@@ -1,10 +1,11 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { parse } from 'yaml'
 import { sha256 } from '../../base/sha256.js'
+import { looseDocuments } from '../../config/loose-yaml.js'
 import { readSecret } from '../../config/secret.js'
 import { isMapping } from '../../config/walk.js'
 import type { Chart } from '../../model/settings/addons.js'
+import { hidden, hideSecrets } from '../edits/hide-secrets.js'
 
 /** What helm gets for a chart. */
 export interface ChartInput {
@@ -33,7 +34,7 @@ const textsIn = (value: unknown): string[] =>
 
 /** Any text in a file of values can be a secret. Hiding the short ones would make messages unreadable. */
 const possibleSecrets = (file: string): string[] =>
-  textsIn(parse(file, { schema: 'failsafe', logLevel: 'silent', uniqueKeys: false })).filter(({ length }) => length >= 6)
+  textsIn(looseDocuments(file).map((document) => document.toJS({ maxAliasCount: 10_000 }))).filter(({ length }) => length >= 6)
 
 export const hasSecrets = ({ valuesFiles = [], secretValues = {} }: Chart): boolean =>
   valuesFiles.length + Object.keys(secretValues).length > 0
@@ -59,4 +60,10 @@ export const inputOf = async (entry: Chart): Promise<ChartInput> => {
     secrets: [...secrets.map(([, value]) => value), ...files.flatMap(possibleSecrets)],
     digest: sha256(JSON.stringify([path ? await digestsOf(path) : [chart, repository, version], files, stdin])),
   }
+}
+
+export const withoutSecrets = (text: string, secrets: readonly string[]): string => {
+  const forms = secrets.flatMap((secret) => [secret, JSON.stringify(secret).slice(1, -1), Buffer.from(secret).toString('base64')])
+  const shown = forms.sort((a, b) => b.length - a.length).reduce((rest, form) => rest.replaceAll(form, hidden), text)
+  return hideSecrets(shown).join('\n')
 }
