@@ -15,7 +15,7 @@ import { askApi } from './ask-api.js'
 import { clusterSet } from './cluster.js'
 import type { StepContext } from './context.js'
 import { findObject } from './edits/managed-objects.js'
-import { nameOf, readRecord, recordObject } from './edits/object-record.js'
+import { keyOf, nameOf, readRecord, recordObject } from './edits/object-record.js'
 import { removableMetallb, sparingNamespace } from './metallb-removal.js'
 import { metallbLosses } from './pool-losses.js'
 import type { StepWork } from './step.js'
@@ -93,7 +93,7 @@ const remainsOf = async (ctx: StepContext, client: KubernetesClient, component: 
   if (record.size === 0 && namespace && !(await client.find(`/api/v1/namespaces/${namespace}`))) return []
   const declared = async (object: KubernetesObject): Promise<KubernetesObject[]> => {
     // Earlier versions of quorate kept no record.
-    if (record.size > 0 && !record.has(nameOf(object))) return []
+    if (record.size > 0 && !record.has(keyOf(object))) return []
     const live = await findObject(client, object)
     if (!live || live.metadata.labels?.[addonLabel]) return []
     const managers = ((live.metadata.managedFields ?? []) as { manager?: string }[]).map(({ manager }) => manager)
@@ -118,7 +118,7 @@ const remove = async (ctx: StepContext, component: Component): Promise<void> => 
   const place = clusterSet(ctx).record
   await askApiServer(ctx, async (client) => {
     const record = await readRecord(client, place)
-    for (const object of component.objects(ctx.cluster)) record.delete(nameOf(object))
+    for (const object of component.objects(ctx.cluster)) record.delete(keyOf(object))
     await client.apply(recordObject(place, [...record.values()]))
   })
 }
