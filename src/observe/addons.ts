@@ -1,10 +1,13 @@
 import { findRelease } from '../client/helm-release.js'
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient, KubernetesObject } from '../client/kubernetes.js'
-import { isReady } from '../client/kubernetes-object.js'
+import { fullKindOf, isReady } from '../client/kubernetes-object.js'
+import { type RecordPlace, readRecord } from '../client/kubernetes-record.js'
+import { chartObjects } from '../config/manifest.js'
 import type { Cluster } from '../model/cluster.js'
 import { addonDefaults } from '../model/settings/addons.js'
 import { addonLabel } from '../render/addons/built-in.js'
+import { missingObjects } from './api-work.js'
 
 type Client = Pick<KubernetesClient, 'list'>
 
@@ -35,14 +38,49 @@ type Status = { conditions?: Condition[] } & Partial<
   >
 >
 
-const conditions: Readonly<Record<string, string>> = { CustomResourceDefinition: 'Established', APIService: 'Available', Job: 'Complete' }
+const conditions: Readonly<Record<string, string>> = {
+  'CustomResourceDefinition.apiextensions.k8s.io': 'Established',
+  'APIService.apiregistration.k8s.io': 'Available',
+  Job: 'Complete',
+}
 const workloads = ['Deployment', 'StatefulSet', 'DaemonSet']
+
+export const addonRecord = (name: 'built-in' | 'manifests' | 'charts'): RecordPlace => ({
+  namespace: 'kube-system',
+  name: `quorate-addons-${name}`,
+})
+
+/** Jobs and pods end, and Kubernetes may then delete them. */
+export const endsByItself = (object: KubernetesObject): boolean => ['Job', 'Pod'].includes(fullKindOf(object))
+
+/** Those of these declared objects that somebody has deleted. A record also has entries of quorate that are no objects. */
+export const deletedOf = (client: KubernetesClient, objects: readonly KubernetesObject[], call?: CallOptions): Promise<string[]> =>
+  missingObjects(
+    client,
+    objects.filter((object) => !endsByItself(object) && object.apiVersion !== 'quorate.dev/v1'),
+    call,
+  )
+
+export const hasCondition = ({ status }: KubernetesObject, type: string): boolean =>
+  (status as Status | undefined)?.conditions?.some((found) => found.type === type && found.status === 'True') === true
+
+/** The message of the last event of an object with this reason. By default, the API server keeps events for an hour. */
+export const lastEvent = async (
+  client: Client,
+  { metadata }: KubernetesObject,
+  reason: string,
+  call?: CallOptions,
+): Promise<string | undefined> => {
+  const fieldSelector = `involvedObject.uid=${metadata.uid},reason=${reason}`
+  const path = `/api/v1/namespaces/${metadata.namespace ?? addonDefaults.namespace}/events`
+  return (await client.list<{ message?: string }>(path, { ...call, fieldSelector })).items.at(-1)?.message
+}
 
 /** Why an object does not work yet, by the rules of `kubectl rollout status`. Undefined if it does, and for kinds without such a state. */
 export const unreadyReason = (object: KubernetesObject): string | undefined => {
   const [spec, status] = [(object.spec ?? {}) as Spec, (object.status ?? {}) as Status]
   const condition = (type: string): Condition | undefined => status.conditions?.find((found) => found.type === type)
-  const awaited = conditions[object.kind]
+  const awaited = conditions[fullKindOf(object)]
   if (awaited && !spec.suspend && condition(awaited)?.status !== 'True')
     return (condition('Failed') ?? condition(awaited))?.message ?? `not ${awaited}`
   if (object.apiVersion !== 'apps/v1' || !workloads.includes(object.kind)) return undefined
@@ -74,7 +112,8 @@ const causeOf = async (client: Client, object: KubernetesObject, call: CallOptio
   const { metadata, status } = items.find((pod) => !isReady(pod)) ?? {}
   const waiting = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])].find(({ state }) => state?.waiting)
   const cause = waiting?.state?.waiting?.reason ?? status?.conditions?.find((found) => found.status === 'False')?.message
-  return cause && `${metadata?.name}: ${cause}`
+  // Only a Deployment has a condition for pods that cannot be created.
+  return cause ? `${metadata?.name}: ${cause}` : lastEvent(client, object, 'FailedCreate', call)
 }
 
 /** One line for each of these objects that is not ready. */
@@ -110,12 +149,15 @@ export const unreadyOfRelease = async (
 }
 
 /** What is wrong with the add-ons of a cluster. */
-export const unreadyAddons = async (client: Client, { addons }: Cluster, call: CallOptions): Promise<string[]> => {
+export const unreadyAddons = async (client: KubernetesClient, { addons }: Cluster, call: CallOptions): Promise<string[]> => {
+  const missing = async (objects: readonly KubernetesObject[]): Promise<string[]> =>
+    (await deletedOf(client, objects, call)).map((name) => `${name}: missing`)
   const charts = (addons?.charts ?? []).map(async ({ name, namespace = addonDefaults.namespace }) => {
     const [last] = await findRelease(client, { name, namespace }, call)
     if (last?.status !== 'deployed') return [`release ${namespace}/${name}: ${last?.status ?? 'not installed'}`]
-    return unreadyOfRelease(client, { name, namespace }, call)
+    return [...(await missing(chartObjects(last.manifest, namespace))), ...(await unreadyOfRelease(client, { name, namespace }, call))]
   })
   const others = listWorkloads(client, '', addonLabel, call).then((found) => describeUnready(client, found, call))
-  return (await Promise.all([others, ...charts])).flat()
+  const deleted = readRecord(client, addonRecord('manifests'), call).then((record) => missing([...record.values()]))
+  return (await Promise.all([deleted, others, ...charts])).flat()
 }
