@@ -10,6 +10,7 @@ export interface Release {
   /** The objects of the chart, without hooks and the folder crds. */
   manifest: string
   isServerSide: boolean
+  isRollback: boolean
   /** Path of its Secret. */
   path: string
 }
@@ -20,7 +21,7 @@ interface Stored {
 }
 
 /** Helm encodes the compressed JSON in base64, and the API encodes it again. */
-const decode = (data: string): { manifest?: string; apply_method?: string; info?: object } =>
+const decode = (data: string): { manifest?: string; apply_method?: string; info?: { description?: string } } =>
   JSON.parse(gunzipSync(Buffer.from(Buffer.from(data, 'base64').toString(), 'base64')).toString())
 
 /**
@@ -38,16 +39,24 @@ export const findRelease = async (
     const stored = decode(data.release)
     const { version, status } = metadata.labels
     const path = `${secrets}/${metadata.name}`
-    return { revision: Number(version), status, manifest: stored.manifest ?? '', isServerSide: stored.apply_method === 'ssa', path }
+    const isRollback = stored.info?.description?.startsWith('Rollback') === true
+    return {
+      revision: Number(version),
+      status,
+      manifest: stored.manifest ?? '',
+      isServerSide: stored.apply_method === 'ssa',
+      isRollback,
+      path,
+    }
   })
   revisions.sort((a, b) => b.revision - a.revision)
   if (revisions[0]?.status === 'uninstalled') return []
   return revisions.slice(0, revisions.findIndex(({ status }) => status === 'deployed') + 1 || undefined)
 }
 
-/** Does what helm does if it is interrupted, but cannot do if it is killed. The revision stays, because its objects may exist. */
-export const markFailed = async (client: Pick<KubernetesClient, 'get' | 'patch'>, { path }: Release): Promise<void> => {
+/** Stores another status or manifest for a revision. */
+export const amendRelease = async (client: Pick<KubernetesClient, 'get' | 'patch'>, { path, status, manifest }: Release): Promise<void> => {
   const stored = decode((await client.get<Stored>(path)).data.release)
-  const release = gzipSync(JSON.stringify({ ...stored, info: { ...stored.info, status: 'failed' } })).toString('base64')
-  await client.patch(path, { metadata: { labels: { status: 'failed' } }, stringData: { release } })
+  const release = gzipSync(JSON.stringify({ ...stored, manifest, info: { ...stored.info, status } })).toString('base64')
+  await client.patch(path, { metadata: { labels: { status } }, stringData: { release } })
 }

@@ -90,6 +90,7 @@ describe.skipIf(!etcd || !apiServer)('the backup of feb05c69, in a real etcd and
   it('has the record of the built-in add-ons, so they can be switched off', async () => {
     const seen = await reconcileBuiltIn.observe(contextWith([], { metrics: { enabled: false } }), '')
     expect(deleted(seen)).toContain('ServiceAccount kube-system/quorate-metrics')
+    expect(seen.losses).toEqual([])
   })
 
   it('has the record of its chart', async () => {

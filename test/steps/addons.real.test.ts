@@ -79,6 +79,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())('add-ons in a real API serv
     await apply(withObjects(all))
     await server.client.create(widget('theirs', 'full'))
     expect((await plan(ctx(undefined))).losses.map(({ application, problem }) => `${application}: ${problem.data.what}`)).toEqual([
+      'Widget default/w: any data that this kind stands for',
       'PersistentVolumeClaim default/data: its volume',
       'CustomResourceDefinition widgets.example.com: all objects of this kind',
       'Namespace full: everything in it, such as Widget theirs',

@@ -8,12 +8,12 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest
 import { stringify } from 'yaml'
 import { findBinaries } from '../../src/bundle/ready.js'
 import { findRelease } from '../../src/client/helm-release.js'
+import { defaults } from '../../src/config/defaults.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { reconcileCharts } from '../../src/steps/addons/charts.js'
 import { runHelm } from '../../src/steps/addons/helm.js'
 import { ApiServer } from '../client/support/api-server.js'
 import { EtcdCluster } from '../client/support/etcd-cluster.js'
-import { demo } from '../demo.js'
 import { findHelm } from '../in-use/helm.js'
 import { contextOn, failureOf, objects } from './support/addons.js'
 
@@ -44,7 +44,7 @@ describe('charts, with the real helm and a real API server without controllers',
       '{{ if .Values.fail }}{{ fail (print "no " .Values.app.text) }}{{ end }}\n',
     ]
     writeFileSync(join(path, 'templates/all.yaml'), templates.join('---\n'))
-    const binaries = await findBinaries({ kubernetesVersion: demo.kubernetesVersion })
+    const binaries = await findBinaries({ kubernetesVersion: defaults.kubernetesVersion })
     store = await EtcdCluster.start(binaries.etcd, 1)
     server = await ApiServer.start(binaries['kube-apiserver'], store)
   }, 1_200_000)

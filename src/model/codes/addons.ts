@@ -14,7 +14,7 @@ exact, so that the same file always installs the same chart.`,
     title: 'An add-on is in the file twice',
     message: '{of} appears twice in spec.addons',
     remedy: 'remove or rename one of them',
-    explain: 'Each would replace the other at every change. Objects count as the same if kind, namespace and name are the same.',
+    explain: 'Each would replace the other at every change. Objects count as the same if API group, kind, namespace and name are the same.',
     exit: 2,
   },
   'policies-need-routed': {
@@ -70,8 +70,9 @@ the machines does not depend on add-ons.`,
     title: 'The removal of an add-on would lose something',
     message: '{application} is no longer in spec.addons, and deleting it would lose {what}',
     remedy: 'put it back, or add --accept-loss. To keep it: {keep}',
-    explain: `quorate deletes what leaves spec.addons. It asks first for volumes and what owns them, for CustomResourceDefinitions,
-whose objects are deleted with them, for namespaces that hold something else, and for what may be the network plugin.`,
+    explain: `quorate deletes what leaves spec.addons. It asks first, unless the object and all that is deleted with it are of
+kinds that are known to hold no data. Volumes, CustomResourceDefinitions and custom resources are not. It also asks for
+a namespace, ConfigMap or Secret in which others have stored something, and for what may be the network plugin.`,
     exit: 1,
   },
   'kernel-without-queue': {
@@ -95,8 +96,8 @@ needs, such as to DNS. Charts often bring policies of their own. Connections tha
     title: 'An add-on is not ready',
     message: '{evidence}',
     remedy: 'find the cause with quorate kubectl -- describe; {apply} restores objects that were deleted',
-    explain: `A Deployment, StatefulSet or DaemonSet of spec.addons has fewer ready pods than it should, or a release has failed. No
-change, upgrade or drill waits for this check.`,
+    explain: `A Deployment, StatefulSet or DaemonSet of spec.addons has fewer ready pods than it should, an object is missing, or a
+release has failed. No change, upgrade or drill waits for this check.`,
     exit: 4,
   },
 } satisfies CodeEntries

@@ -1,57 +1,29 @@
 import { until } from '../../base/until.js'
-import { findRelease, markFailed, type Release } from '../../client/helm-release.js'
-import type { KubernetesClient, KubernetesObject } from '../../client/kubernetes.js'
+import { amendRelease, findRelease } from '../../client/helm-release.js'
+import { ApiError, type KubernetesClient, type KubernetesObject } from '../../client/kubernetes.js'
 import { askApiServer } from '../../drain/access.js'
-import type { Difference, Edit, Effects } from '../../model/plan.js'
+import type { Difference } from '../../model/plan.js'
 import { ProblemError } from '../../model/problem.js'
 import { problemCodes } from '../../model/problem-codes.js'
-import { addonDefaults, type Chart } from '../../model/settings/addons.js'
 import { unreadyOfRelease } from '../../observe/addons.js'
 import { askApi, requireApi } from '../ask-api.js'
 import type { StepContext } from '../context.js'
 import { declare } from '../declare.js'
 import { findObject } from '../edits/managed-objects.js'
-import { nameOf, readRecord, recordObject } from '../edits/object-record.js'
-import { requireOverwrite } from '../edits/set-aside.js'
+import { nameOf, recordObject } from '../edits/object-record.js'
+import { requireOverwrite, setAsideObjects } from '../edits/set-aside.js'
 import type { Seen, StepWork } from '../step.js'
-import { type ChartInput, hasSecrets, inputOf } from './chart-input.js'
+import { applyAll, applyOverDefaults } from './apply.js'
+import { hasSecrets } from './chart-input.js'
+import { type Review, reviewRelease, type Subject } from './chart-review.js'
 import { runHelm } from './helm.js'
+import { isReplaceable } from './kinds.js'
 import { requireAccepted } from './losses.js'
-import { changeOf, firstDeleted, objectsIn, objectsOf, releasesRecord } from './releases.js'
-import { readManifests } from './sets.js'
+import { declares, prepareDeparture, takeOver } from './moves.js'
+import { disown, isForeign, type Recorded, readReleases, releaseOf, releasesRecord } from './releases.js'
+import { readManifests, upgradeFlags } from './wanted.js'
 
-/** A release in the record. `revision` is absent while quorate changes it, and after a failure. */
-interface Recorded extends KubernetesObject {
-  metadata: { name: string; namespace: string }
-  revision?: number
-  digest?: string
-  hasSecrets?: boolean
-}
-
-/** A release that the file or the record names. `chart` is absent if it has left the file. */
-interface Subject {
-  release: Recorded
-  chart?: Chart
-  recorded?: Recorded | undefined
-}
-
-interface Review extends Effects {
-  /** Absent if there is nothing to do. */
-  reason?: string
-  revisions: Release[]
-  input?: ChartInput
-}
-
-const releaseOf = ({ name, namespace = addonDefaults.namespace }: Chart): Recorded => ({
-  apiVersion: 'quorate.dev/v1',
-  kind: 'Release',
-  metadata: { name, namespace },
-})
-
-const readReleases = async (client: KubernetesClient): Promise<Map<string, Recorded>> =>
-  (await readRecord(client, releasesRecord)) as Map<string, Recorded>
-
-/** Releases that have left the file come first, the newest first: a new release may need the names of their objects. */
+/** Releases that have left the file come last, the newest first: the others may replace them. */
 const subjectsOf = async ({ cluster }: StepContext, client: KubernetesClient): Promise<Subject[]> => {
   const record = await readReleases(client)
   const wanted = (cluster.addons?.charts ?? []).map((chart) => ({
@@ -60,7 +32,7 @@ const subjectsOf = async ({ cluster }: StepContext, client: KubernetesClient): P
     recorded: record.get(nameOf(releaseOf(chart))),
   }))
   const former = [...record.values()].filter((recorded) => !wanted.some((subject) => subject.recorded === recorded))
-  return [...former.reverse().map((recorded) => ({ release: recorded, recorded })), ...wanted]
+  return [...wanted, ...former.reverse().map((recorded) => ({ release: releaseOf(recorded.metadata), recorded }))]
 }
 
 const save = async (ctx: StepContext, release: Recorded, { isGone = false } = {}): Promise<void> => {
@@ -70,83 +42,56 @@ const save = async (ctx: StepContext, release: Recorded, { isGone = false } = {}
   await declare(await requireApi(ctx), recordObject(releasesRecord, [...record.values()]), ctx.signal)
 }
 
-// Without --reset-values, helm keeps the previous values if there are no new ones.
-const upgrade = ['--install', '--reset-values', '--create-namespace']
-
-/** `isPlan`: a chart that helm cannot render is reported, not thrown. An earlier step may bring what it needs. */
-const review = async (
-  ctx: StepContext,
-  client: KubernetesClient,
-  { release, chart, recorded }: Subject,
-  isPlan: boolean,
-): Promise<Review> => {
-  const [of, { namespace }] = [nameOf(release), release.metadata]
-  const revisions = await findRelease(client, release.metadata)
-  const [last] = revisions
-  const from = objectsOf(revisions, namespace)
-  const own = (action: Difference['action']): Difference => ({ of, action, lines: [] })
-  if (!chart) {
-    const { differences, losses } = await changeOf(client, ctx.cluster, { from, to: undefined, showsLines: false })
-    return { reason: `${of} is no longer in the file`, revisions, differences: [own('delete'), ...differences], losses }
-  }
-  const input = await inputOf(chart)
-  const isForeign = last !== undefined && (!recorded || (recorded.revision ?? last.revision) !== last.revision)
-  const edits = (kept: boolean): Edit[] =>
-    isForeign ? [{ of, lines: [`+revision ${last.revision}, made with helm`], field: 'spec.addons.charts', kept }] : []
-  const isSame = recorded?.digest === input.digest && last !== undefined
-  if (isSame && isForeign && !ctx.overwrite) return { revisions, edits: edits(true) }
-  const deleted = isSame && (await firstDeleted(client, from))
-  if (isSame && !isForeign && !deleted) return { revisions }
-  const reason = deleted
-    ? `${deleted} is missing`
-    : `${of} ${!last ? 'is missing' : recorded?.digest ? 'differs' : `is ${last.status}, but not as in the file`}`
-  const found = { reason, revisions, input, edits: edits(false), differences: [own(last ? 'update' : 'create')] }
-  // A first installation deletes nothing, and cannot be rendered before its own kinds exist.
-  if (!last && !isPlan) return found
-  try {
-    const args = [...input.args, ...upgrade, '--dry-run=server', '--output=json']
-    const output = await runHelm(ctx, { ...input, verb: 'upgrade', release: release.metadata, args })
-    // The download of a chart from a registry prints lines before the result.
-    const to = objectsIn(JSON.parse(output.slice(output.search(/^\{/m))).manifest ?? '', namespace)
-    const showsLines = !hasSecrets(chart) && !isForeign && !recorded?.hasSecrets
-    const { differences, losses } = await changeOf(client, ctx.cluster, { from, to, showsLines })
-    return { ...found, differences: [...found.differences, ...differences], losses }
-  } catch (error) {
-    if (!isPlan || !(error instanceof ProblemError)) throw error
-    return {
-      ...found,
-      reason: `${reason}; its objects are not known: ${String(error.problem.data.said ?? 'helm is missing').split('\n')[0]}`,
-    }
-  }
-}
-
 /** helm refuses to change a release whose last change was killed. The cluster is locked, so a change of quorate no longer runs. */
 const forgetKilled = async (client: KubernetesClient, { release, recorded }: Subject): Promise<void> => {
   const [last] = recorded && recorded.revision === undefined ? await findRelease(client, release.metadata) : []
-  if (last?.status.startsWith('pending-')) await markFailed(client, last)
+  if (last?.status.startsWith('pending-') && !isForeign(last, recorded)) await amendRelease(client, { ...last, status: 'failed' })
+}
+
+/** Stops an upgrade that would fail halfway. Its own hooks, kinds and webhooks can change the answer, so helm decides the other cases. */
+const requireValid = async (ctx: StepContext, { revisions, wanted, existing = [] }: Review): Promise<void> => {
+  if (!revisions[0]?.isServerSide || wanted?.hasHooks) return
+  const attempt = (client: KubernetesClient, object: KubernetesObject): Promise<unknown> =>
+    applyOverDefaults(client, object, { manager: 'helm', dryRun: true }).catch((error: unknown) => {
+      if (!(error instanceof ApiError) || error.status === 422) throw error
+    })
+  const objects = existing.flatMap(({ declared, arrives }) => (!arrives && isReplaceable(declared) ? [declared] : []))
+  await applyAll(ctx, objects, attempt, wanted?.secrets)
 }
 
 const reconcileRelease = async (ctx: StepContext, subject: Subject): Promise<void> => {
   const { release, chart, recorded } = subject
   await askApiServer(ctx, (client) => forgetKilled(client, subject))
-  const { reason, revisions, input, edits = [], losses = [] } = await askApiServer(ctx, (client) => review(ctx, client, subject, false))
+  const review = await askApiServer(ctx, (client) => reviewRelease(ctx, client, subject, false))
+  const { reason, revisions, input, wanted, departure, existing = [], edits = [], losses = [] } = review
   if (!reason) return
   requireOverwrite(ctx, edits)
   requireAccepted(ctx, losses)
+  await requireValid(ctx, review)
+  if (departure) await prepareDeparture(ctx, nameOf(release), departure, chart !== undefined)
+  await takeOver(ctx, nameOf(release), { ...wanted, objects: existing.flatMap(({ declared, arrives }) => (arrives ? [declared] : [])) })
+  await setAsideObjects(ctx, existing)
+  const attempt = { revision: (revisions[0]?.revision ?? 0) + 1, digest: input?.digest ?? '' }
+  await save(ctx, { ...release, attempt, hasSecrets: !chart || hasSecrets(chart) || edits.length > 0 || recorded?.hasSecrets === true })
+  const staying = departure?.staying ?? []
+  const stays = (object: KubernetesObject): boolean => staying.some((live) => declares(object, live))
+  if (staying.length > 0) for (const revision of revisions) await askApiServer(ctx, (client) => disown(client, release, revision, stays))
   if (!chart || !input) {
-    if (revisions.length > 0) await runHelm(ctx, { verb: 'uninstall', release: release.metadata, args: [] })
+    // The hooks would clean up after an application that goes on running.
+    const args = staying.some(({ kind }) => kind !== 'Namespace') ? ['--no-hooks'] : []
+    if (revisions.length > 0) await runHelm(ctx, { verb: 'uninstall', release: release.metadata, args })
     return save(ctx, release, { isGone: true })
   }
-  await save(ctx, { ...release, hasSecrets: hasSecrets(chart) || edits.length > 0 || recorded?.hasSecrets === true })
+  const mayConflict = revisions[0]?.isServerSide || existing.some((object) => object.edits.length > 0)
   await runHelm(ctx, {
     ...input,
     verb: 'upgrade',
     release: release.metadata,
     args: [
       ...input.args,
-      ...upgrade,
+      ...upgradeFlags,
       ...(chart.wait === false ? [] : ['--wait']),
-      ...(ctx.overwrite && revisions[0]?.isServerSide ? ['--force-conflicts'] : []),
+      ...(ctx.overwrite && mayConflict ? ['--force-conflicts'] : []),
     ],
     explain: () =>
       askApiServer(
@@ -176,7 +121,7 @@ const observeCharts = async (ctx: StepContext, client: KubernetesClient): Promis
   const reviews: Review[] = []
   for (const subject of await subjectsOf(ctx, client))
     reviews.push(
-      await review(ctx, client, subject, true).catch((error: unknown) => {
+      await reviewRelease(ctx, client, subject, true).catch((error: unknown) => {
         // A missing secret of one chart must not hide the losses of another.
         if (!(error instanceof ProblemError) || error.problem.code !== problemCodes['secret-missing']) throw error
         return { reason: `${nameOf(subject.release)} cannot be compared without ${error.problem.data.source}`, revisions: [] }
@@ -189,7 +134,7 @@ const observeCharts = async (ctx: StepContext, client: KubernetesClient): Promis
   return { state: 'todo', reason, differences, edits, losses }
 }
 
-/** Installs, upgrades and uninstalls releases, one after another. One that fails does not stop the others. */
+/** Installs, upgrades and uninstalls releases, one after another. One that fails stops only the uninstallations. */
 export const reconcileCharts: StepWork = {
   observe: async (ctx) => {
     if (await ctx.api(1500)) return askApi(ctx, (client) => observeCharts(ctx, client))
@@ -202,7 +147,9 @@ export const reconcileCharts: StepWork = {
     const errors: unknown[] = []
     for (const subject of await askApiServer(ctx, (client) => subjectsOf(ctx, client))) {
       ctx.signal?.throwIfAborted()
-      await reconcileRelease(ctx, subject).catch((error: unknown) => errors.push(error))
+      if (!subject.chart && errors.length > 0)
+        ctx.emit({ type: 'note', level: 'warning', text: `${nameOf(subject.release)} stays installed, because another release has failed` })
+      else await reconcileRelease(ctx, subject).catch((error: unknown) => errors.push(error))
     }
     if (errors.length > 0) throw new AggregateError(errors)
   },

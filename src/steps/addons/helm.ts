@@ -5,15 +5,16 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import type { KubernetesTarget } from '../../client/kubernetes.js'
+import { clip } from '../../client/kubernetes-error.js'
 import { runProcess } from '../../machine/process.js'
 import { problemError } from '../../model/problem.js'
 import { requireApi } from '../ask-api.js'
 import type { StepContext } from '../context.js'
-import { hidden, hideSecrets } from '../edits/hide-secrets.js'
 import { timeoutSecondsOf } from './apply.js'
+import { withoutSecrets } from './chart-input.js'
 
 export interface HelmCall {
-  verb: 'upgrade' | 'uninstall'
+  verb: 'upgrade' | 'template' | 'show' | 'uninstall'
   release: { name: string; namespace: string }
   args: readonly string[]
   stdin?: string
@@ -70,12 +71,6 @@ const withKubeconfig = async <T>(ctx: StepContext, use: (path: string) => Promis
   }
 }
 
-const withoutSecrets = (text: string, secrets: readonly string[]): string => {
-  const forms = secrets.flatMap((secret) => [secret, JSON.stringify(secret).slice(1, -1), base64(secret)])
-  const shown = forms.sort((a, b) => b.length - a.length).reduce((rest, form) => rest.replaceAll(form, hidden), text)
-  return hideSecrets(shown).join('\n')
-}
-
 /** Runs the helm of this computer for one release, and returns its output. Throws helm-missing, helm-failed. */
 export const runHelm = (ctx: StepContext, { verb, release, args, stdin = '', secrets = [], explain }: HelmCall): Promise<string> =>
   withKubeconfig(ctx, async (kubeconfig) => {
@@ -83,7 +78,8 @@ export const runHelm = (ctx: StepContext, { verb, release, args, stdin = '', sec
     const unset = Object.keys(process.env).flatMap((name) => (/^HELM_(KUBE|DRIVER|DEBUG)/.test(name) ? ['-u', name] : []))
     const seconds = timeoutSecondsOf(ctx)
     const common = [`--kubeconfig=${kubeconfig}`, `--namespace=${release.namespace}`, `--timeout=${seconds}s`]
-    const { exit, stdout, stderr } = await runProcess(['env', ...unset, 'helm', verb, release.name, ...args, ...common], {
+    const words = verb === 'show' ? args : [release.name, ...args, ...common]
+    const { exit, stdout, stderr } = await runProcess(['env', ...unset, 'helm', verb, ...words], {
       stdin,
       allowFailure: true,
       // helm's limit counts separately for the hooks before, the objects and the hooks after.
@@ -93,6 +89,6 @@ export const runHelm = (ctx: StepContext, { verb, release, args, stdin = '', sec
     if (exit === 0) return stdout
     const name = `${release.namespace}/${release.name}`
     if (exit === 127) throw problemError('helm-missing', { release: name })
-    const said = withoutSecrets(stderr.slice(Math.max(0, stderr.search(/^Error: /m))).trim(), secrets).slice(0, 800)
+    const said = clip(withoutSecrets(stderr.slice(Math.max(0, stderr.search(/^Error: /m))).trim(), secrets), 800)
     throw problemError('helm-failed', { verb, release: name, said: [said, ...((await explain?.()) ?? [])].join('\n') })
   })

@@ -1,9 +1,13 @@
-import type { KubernetesClient, KubernetesObject } from '../../client/kubernetes.js'
+import { mapFewAtOnce } from '../../base/few-at-once.js'
+import { ApiError, fieldManager, type KubernetesClient, type KubernetesObject } from '../../client/kubernetes.js'
+import { groupPath } from '../../client/kubernetes-object.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Loss } from '../../model/plan.js'
 import { ProblemError, problem } from '../../model/problem.js'
 import type { StepContext } from '../context.js'
+import { foreignFields } from '../edits/object-fields.js'
 import { nameOf } from '../edits/object-record.js'
+import { isReplaceable } from './kinds.js'
 
 type Client = Pick<KubernetesClient, 'list' | 'get'>
 
@@ -11,33 +15,75 @@ type Client = Pick<KubernetesClient, 'list' | 'get'>
 const derived = ['events', 'endpoints', 'endpointslices', 'leases']
 const inEveryNamespace = ['ConfigMap/kube-root-ca.crt', 'ServiceAccount/default']
 
-const ownersOf = ({ metadata }: KubernetesObject): unknown[] =>
-  ((metadata.ownerReferences ?? []) as { uid: string }[]).map(({ uid }) => uid)
+type Reference = { uid: string; kind: string }
+type Lost = [loses: Loss['loses'], what: string]
 
-/** The first object in a namespace that does not leave anyway and has no owner. Asks for every kind that is stored in the cluster. */
-const tenantOf = async (client: Client, namespace: string, leaving: ReadonlySet<unknown>): Promise<string | undefined> => {
+const ownersOf = ({ metadata }: KubernetesObject): Reference[] => (metadata.ownerReferences ?? []) as Reference[]
+
+/** Another step can delete a kind meanwhile. */
+const ifDeleted = (error: unknown): undefined => {
+  if (!(error instanceof ApiError && error.status === 404)) throw error
+}
+
+/** The metadata of all objects in a namespace or in the cluster, and why some kinds could not be listed. */
+const inventoryOf = async (client: Client, namespace: string | undefined): Promise<{ all: KubernetesObject[]; failures: string[] }> => {
   const { groups } = await client.get<{ groups: { name: string; versions: { groupVersion: string }[] }[] }>('/apis')
   const { items } = await client.list<KubernetesObject & { spec: { group?: string; service?: object } }>(
     '/apis/apiregistration.k8s.io/v1/apiservices',
   )
   // An aggregated API may be down.
   const stored = groups.filter(({ name }) => !items.some(({ spec }) => spec.service && spec.group === name))
-  // The preferred version of a group need not have all of its kinds.
-  for (const group of ['/api/v1', ...stored.flatMap(({ versions }) => versions.map(({ groupVersion }) => `/apis/${groupVersion}`))]) {
-    const { resources } = await client.get<{ resources: { name: string; kind: string; namespaced: boolean; verbs: string[] }[] }>(group)
-    for (const { name, kind, namespaced, verbs } of resources) {
-      if (!namespaced || !verbs.includes('deletecollection') || derived.includes(name)) continue
-      const tenant = (await client.list(`${group}/namespaces/${namespace}/${name}`)).items.find(
-        (item) =>
-          !leaving.has(item.metadata.uid) &&
-          !item.metadata.deletionTimestamp &&
-          ownersOf(item).length === 0 &&
-          !inEveryNamespace.includes(`${kind}/${item.metadata.name}`),
-      )
-      if (tenant) return `${kind} ${tenant.metadata.name}`
+  const all = new Map<unknown, KubernetesObject>()
+  const failures: string[] = []
+  const listGroup = async (apiVersion: string): Promise<void> => {
+    const group = groupPath(apiVersion)
+    const served = await client
+      .get<{ resources: { name: string; kind: string; namespaced: boolean; verbs: string[] }[] }>(group)
+      .catch(ifDeleted)
+    for (const { name, kind, namespaced, verbs } of served?.resources ?? []) {
+      if ((namespace && !namespaced) || !verbs.includes('list') || !verbs.includes('delete') || derived.includes(name)) continue
+      const found = await client
+        .list(`${group}${namespace ? `/namespaces/${namespace}` : ''}/${name}`, { metadataOnly: true })
+        .catch(ifDeleted)
+      for (const { metadata } of found?.items ?? []) if (!metadata.deletionTimestamp) all.set(metadata.uid, { apiVersion, kind, metadata })
     }
   }
-  return undefined
+  // The preferred version of a group need not have all of its kinds.
+  await mapFewAtOnce(['v1', ...stored.flatMap(({ versions }) => versions.map(({ groupVersion }) => groupVersion))], 4, (apiVersion) =>
+    listGroup(apiVersion).catch((error: unknown) => {
+      // The webhook that converts a kind can be down.
+      if (!(error instanceof ApiError && error.status === 500)) throw error
+      failures.push(`${apiVersion}: ${error.text}`)
+    }),
+  )
+  return { all: [...all.values()], failures }
+}
+
+/** Finds what Kubernetes deletes with an object, at any depth. Of what a pod owns, only claims count: the rest goes with every new pod. */
+const dependentsIn = (all: readonly KubernetesObject[]): ((object: KubernetesObject) => KubernetesObject[]) => {
+  const lasting = all.filter((object) => object.kind === 'PersistentVolumeClaim' || !ownersOf(object).some(({ kind }) => kind === 'Pod'))
+  const owned = new Map<unknown, Set<KubernetesObject>>()
+  for (const object of lasting)
+    for (const { uid } of ownersOf(object)) owned.set(uid, (owned.get(uid) ?? new Set<KubernetesObject>()).add(object))
+  return (object) => {
+    const found = new Set([object])
+    for (const { kind, metadata } of found) {
+      const inside = kind === 'Namespace' ? lasting.filter((other) => other.metadata.namespace === metadata.name) : []
+      for (const other of [...inside, ...(owned.get(metadata.uid) ?? [])]) found.add(other)
+    }
+    return [...found]
+  }
+}
+
+/** What is lost with this object alone. The controller manager only fills in tokens and the certificate of the cluster. */
+const dataIn = (object: KubernetesObject): Lost | undefined => {
+  if (object.kind === 'PersistentVolumeClaim' || object.kind === 'PersistentVolume') return ['volume', 'its volume']
+  if (object.kind === 'CustomResourceDefinition') return ['objects', 'all objects of this kind']
+  if (!isReplaceable(object)) return ['objects', 'any data that this kind stands for']
+  const written = foreignFields(object, [fieldManager, 'helm', 'kube-controller-manager'])
+  return written.some(([field]) => field === 'f:data' || field === 'f:binaryData')
+    ? ['objects', 'what others have stored in it']
+    : undefined
 }
 
 const usesHostNetwork = ({ spec }: KubernetesObject): boolean =>
@@ -52,23 +98,31 @@ export const removalLosses = async (
 ): Promise<Loss[]> => {
   if (objects.length === 0) return []
   const leaving = new Set(objects.map(({ metadata }) => metadata.uid))
-  const claims = (await client.list('/api/v1/persistentvolumeclaims')).items
-  const lossOf = async (object: KubernetesObject): Promise<[Loss['loses'], string] | undefined> => {
-    const { kind, metadata } = object
-    if (kind === 'PersistentVolumeClaim' || kind === 'PersistentVolume') return ['volume', 'its volume']
-    if (kind === 'CustomResourceDefinition') return ['objects', 'all objects of this kind']
-    const claim = claims.find((found) =>
-      kind === 'Namespace' ? found.metadata.namespace === metadata.name : ownersOf(found).includes(metadata.uid),
-    )
+  const namespaces = [...new Set(objects.map(({ metadata }) => metadata.namespace))]
+  const { all, failures } = await inventoryOf(client, namespaces.length === 1 ? namespaces[0] : undefined)
+  const dependentsOf = dependentsIn(all)
+  const lossOf = (object: KubernetesObject): Lost | undefined => {
+    const dependents = dependentsOf(object).filter(({ metadata }) => !leaving.has(metadata.uid))
+    const claim = dependents.find(({ kind }) => kind === 'PersistentVolumeClaim')
     if (claim) return ['volume', `the volume of the claim ${claim.metadata.name}`]
-    const tenant = kind === 'Namespace' && (await tenantOf(client, metadata.name, leaving))
-    if (tenant) return ['objects', `everything in it, such as ${tenant}`]
+    const own = dataIn(object)
+    if (own) return own
+    // No file of the add-ons brings back what somebody else has put into a namespace.
+    const other = dependents.find(
+      (found) => !inEveryNamespace.includes(`${found.kind}/${found.metadata.name}`) && (ownersOf(found).length === 0 || dataIn(found)),
+    )
+    if (other)
+      return [
+        'objects',
+        `everything ${object.kind === 'Namespace' ? 'in it' : 'that it owns'}, such as ${other.kind} ${other.metadata.name}`,
+      ]
+    if (failures.length > 0) return ['objects', `any of its objects that cannot be listed (${failures[0]})`]
     if (cluster.network.plugin.kind !== 'none' || !usesHostNetwork(object)) return undefined
     return ['replica', 'the pod network, if it belongs to the network plugin']
   }
   const losses: Loss[] = []
   for (const object of objects) {
-    const [loses, what = ''] = (await lossOf(object)) ?? []
+    const [loses, what = ''] = lossOf(object) ?? []
     const application = nameOf(object)
     if (loses) losses.push({ loses, application, problem: problem('addon-removal-loses', { application, what, keep: keep(object) }) })
   }

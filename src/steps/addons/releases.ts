@@ -1,70 +1,72 @@
 import { isDeepStrictEqual } from 'node:util'
-import { mapFewAtOnce } from '../../base/few-at-once.js'
-import type { Release } from '../../client/helm-release.js'
+import { reasonOf } from '../../base/reason.js'
+import { amendRelease, type Release } from '../../client/helm-release.js'
 import type { KubernetesClient, KubernetesObject } from '../../client/kubernetes.js'
-import { manifestObjects } from '../../config/manifest.js'
-import type { Cluster } from '../../model/cluster.js'
-import type { Difference, Loss } from '../../model/plan.js'
-import { findObject } from '../edits/managed-objects.js'
-import { nameOf, objectLines } from '../edits/object-record.js'
-import { removalLosses } from './losses.js'
+import { splitDocuments } from '../../config/loose-yaml.js'
+import { chartObjects } from '../../config/manifest.js'
+import type { Difference } from '../../model/plan.js'
+import { problemError } from '../../model/problem.js'
+import { addonDefaults, type Chart } from '../../model/settings/addons.js'
+import { addonRecord } from '../../observe/addons.js'
+import { keyOf, nameOf, objectLines, readRecord } from '../edits/object-record.js'
 
 /** The releases that quorate has installed. */
-export const releasesRecord = { namespace: 'kube-system', name: 'quorate-addons-charts' }
+export const releasesRecord = addonRecord('charts')
 
-/** The objects of a rendered chart. Those of kinds without a namespace get one too, which the client ignores. */
-export const objectsIn = (manifest: string, namespace: string): KubernetesObject[] =>
-  /^[^#\n]*\bkind\b/m.test(manifest)
-    ? manifestObjects(manifest).map((object) => ({
-        ...object,
-        metadata: { ...object.metadata, namespace: object.metadata.namespace || namespace },
-      }))
-    : []
-
-/** The objects that these revisions may have created. */
-export const objectsOf = (revisions: readonly Release[], namespace: string): KubernetesObject[] => [
-  ...new Map(
-    revisions
-      .toReversed()
-      .flatMap(({ manifest }) => objectsIn(manifest, namespace))
-      .map((object) => [nameOf(object), object]),
-  ).values(),
-]
-
-/** The first object of a release that somebody has deleted. Jobs and pods end by themselves. */
-export const firstDeleted = async (client: KubernetesClient, objects: readonly KubernetesObject[]): Promise<string | undefined> => {
-  const lasting = objects.filter(({ kind }) => kind !== 'Job' && kind !== 'Pod')
-  return (await mapFewAtOnce(lasting, 8, async (object) => ((await findObject(client, object)) ? undefined : nameOf(object)))).find(Boolean)
+/** A release in the record. While quorate changes it, and after a failure, it has `attempt` instead of `revision` and `digest`. */
+export interface Recorded extends KubernetesObject {
+  metadata: { name: string; namespace: string }
+  revision?: number
+  digest?: string
+  attempt?: { revision: number; digest: string }
+  hasSecrets?: boolean
 }
 
-const isKept = ({ metadata }: KubernetesObject): boolean => metadata.annotations?.['helm.sh/resource-policy'] === 'keep'
+export const releaseOf = ({ name, namespace = addonDefaults.namespace }: Chart): Recorded => ({
+  apiVersion: 'quorate.dev/v1',
+  kind: 'Release',
+  metadata: { name, namespace },
+})
 
-/** What helm does to get from one set of objects to the other. `showsLines` is false if a secret can be anywhere in them. */
-export const changeOf = async (
+/** By `nameOf`. */
+export const readReleases = async (client: KubernetesClient): Promise<Map<string, Recorded>> =>
+  new Map([...(await readRecord(client, releasesRecord)).values()].map((release) => [nameOf(release), release as Recorded]))
+
+/** Whether somebody else has made this revision with helm. */
+export const isForeign = ({ revision, isRollback }: Release, recorded: Recorded | undefined): boolean =>
+  !recorded ||
+  (recorded.revision === undefined ? isRollback || revision > (recorded.attempt?.revision ?? revision) : revision !== recorded.revision)
+
+/** The objects that these revisions may have created. Throws addon-not-applied. */
+export const objectsOf = (revisions: readonly Pick<Release, 'manifest'>[], release: Recorded): KubernetesObject[] => {
+  try {
+    const objects = revisions.toReversed().flatMap(({ manifest }) => chartObjects(manifest, release.metadata.namespace))
+    return [...new Map(objects.map((object) => [keyOf(object), object])).values()]
+  } catch (cause) {
+    throw problemError('addon-not-applied', { of: nameOf(release), reason: `its YAML is not valid: ${reasonOf(cause)}` }, { cause })
+  }
+}
+
+/** Takes objects out of a stored revision. helm uninstall deletes whatever that names, even if it belongs to something else by now. */
+export const disown = (
   client: KubernetesClient,
-  cluster: Cluster,
-  { from, to, showsLines }: { from: readonly KubernetesObject[]; to: readonly KubernetesObject[] | undefined; showsLines: boolean },
-): Promise<{ differences: Difference[]; losses: Loss[] }> => {
-  const before = new Map(from.map((object) => [nameOf(object), object]))
-  const changed = (to ?? []).flatMap((object): Difference[] => {
-    const [of, previous] = [nameOf(object), before.get(nameOf(object))]
+  release: Recorded,
+  revision: Release,
+  stays: (object: KubernetesObject) => boolean,
+): Promise<void> => {
+  const documents = splitDocuments(revision.manifest).flatMap((manifest) => {
+    const objects = objectsOf([{ manifest }], release)
+    return objects.some(stays) ? objects.filter((object) => !stays(object)).map((object) => `---\n${JSON.stringify(object)}\n`) : [manifest]
+  })
+  return amendRelease(client, { ...revision, manifest: documents.join('') })
+}
+
+/** What helm creates and updates to get from one set of objects to the other. `showsLines` is false if a secret can be anywhere in them. */
+export const changesOf = (from: readonly KubernetesObject[], to: readonly KubernetesObject[], showsLines: boolean): Difference[] => {
+  const before = new Map(from.map((object) => [keyOf(object), object]))
+  return to.flatMap((object): Difference[] => {
+    const [of, previous] = [nameOf(object), before.get(keyOf(object))]
     if (!previous) return [{ of, action: 'create', lines: [] }]
     return isDeepStrictEqual(previous, object) ? [] : [{ of, action: 'update', lines: showsLines ? objectLines(previous, object) : [] }]
   })
-  const names = new Set(to?.map(nameOf))
-  const found = await mapFewAtOnce(
-    from.filter((object) => !names.has(nameOf(object))),
-    8,
-    async (object) => {
-      const live = await findObject(client, object)
-      // An upgrade reads the annotation from the live object, an uninstallation from the stored manifest.
-      return live && !isKept(to ? live : object) ? [live] : []
-    },
-  )
-  const leaving = found.flat()
-  const keep = (): string => 'first apply the chart with the annotation helm.sh/resource-policy: keep on it'
-  return {
-    differences: [...changed, ...leaving.map((object): Difference => ({ of: nameOf(object), action: 'delete', lines: [] }))],
-    losses: await removalLosses(client, cluster, leaving, keep),
-  }
 }
