@@ -8,6 +8,7 @@ import { hasCoredns, hasKubeProxy } from '../../model/node.js'
 import { ProblemError } from '../../model/problem.js'
 import { addonStage } from '../../plan/addon-phases.js'
 import type { RunOutcome } from '../../run/runner.js'
+import { updateBuiltIn } from '../../steps/addons/sets.js'
 import { declareObjects } from '../../steps/cluster.js'
 import type { StepWork } from '../../steps/step.js'
 import type { Session } from '../access/session.js'
@@ -53,7 +54,7 @@ export const addons = async (
   const phases = addonStage.phases.filter(({ id }) => isWhole || id === 'addons/built-in')
   return {
     stages: !goal && (await hasAddons(session)) ? [{ ...addonStage, phases }] : [],
-    work: isWhole ? {} : { ...keepsSwitchedOff, 'cluster/plugin': leaveAlone },
+    work: isWhole ? {} : { ...keepsSwitchedOff, 'cluster/plugin': leaveAlone, 'addons/built-in': updateBuiltIn },
     mayFail: phases.map(({ id }) => id),
   }
 }

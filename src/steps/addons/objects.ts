@@ -23,6 +23,8 @@ import { releasesRecord } from './releases.js'
 
 export interface AddonObjects {
   name: 'built-in' | 'manifests'
+  /** Objects that have left the set stay, also in the record, so that a later command deletes them. */
+  keepsFormer?: true
   /** `client` is absent while no API server answers. */
   objects(ctx: StepContext, client?: KubernetesClient): Promise<KubernetesObject[]>
   /** What a cluster in service loses through objects that it has never had. */
@@ -36,6 +38,8 @@ interface Survey extends Departure {
   record: Map<string, KubernetesObject>
   /** Recorded objects that are no longer wanted. */
   former: KubernetesObject[]
+  /** The same with `keepsFormer`. */
+  kept: KubernetesObject[]
   /** Wanted objects that still belong to another add-on. */
   arriving: KubernetesObject[]
   runs: Runs
@@ -72,13 +76,14 @@ const survey = async (ctx: StepContext, client: KubernetesClient, set: AddonObje
     (review) => (!review.live || isOurs(review.live) ? { ...review, applied: withLabel(review.applied, pruneLabel, 'true') } : review),
   )
   const keys = new Set([...all, unfinished].map(keyOf))
-  const former = [...record.values()].filter((object) => !keys.has(keyOf(object)))
+  const unwanted = [...record.values()].filter((object) => !keys.has(keyOf(object)))
+  const [former, kept] = set.keepsFormer ? [[], unwanted] : [unwanted, []]
   const owned = (await mapFewAtOnce(former, 8, (object) => findObject(client, object))).flatMap((live) =>
     live && ownerOf(live) === set.name && !live.metadata.deletionTimestamp ? [live] : [],
   )
   const departure = await departureOf(ctx, client, { owner: set.name, former: owned, remaining: all })
   const losses = await removalLosses(client, ctx.cluster, departure.leaving, howToKeep)
-  return { ...departure, reviews, record, former, arriving, runs, complete, losses }
+  return { ...departure, reviews, record, former, kept, arriving, runs, complete, losses }
 }
 
 const observeObjects = async (ctx: StepContext, client: KubernetesClient, set: AddonObjects): Promise<Seen> => {
@@ -143,13 +148,15 @@ export const objectsWork = (set: AddonObjects): StepWork => ({
     return { state: 'todo', reason: 'no API server answers', differences }
   },
   run: async (ctx) => {
-    const { reviews, record, former, arriving, runs, complete, losses } = await askApiServer(ctx, (client) => survey(ctx, client, set))
+    const { reviews, record, former, kept, arriving, runs, complete, losses } = await askApiServer(ctx, (client) =>
+      survey(ctx, client, set),
+    )
     const save = async (objects: KubernetesObject[]): Promise<void> =>
       declare(await requireApi(ctx), recordObject(placeOf(set), objects), ctx.signal)
     requireAccepted(ctx, losses)
     await setAsideObjects(ctx, reviews)
     await takeOver(ctx, set.name, { objects: arriving })
-    const wanted = [...reviews.map((review) => asRecorded(review.wanted)), ...complete]
+    const wanted = [...reviews.map((review) => asRecorded(review.wanted)), ...complete, ...kept]
     const applied = reviews.map((review) => review.applied)
     const noteRun = (live: KubernetesObject): void => {
       const job = isJob(live) && wanted.find((object) => declares(object, live))

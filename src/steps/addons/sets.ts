@@ -5,7 +5,7 @@ import { defaultClassAnnotation } from '../../render/addons/local-storage.js'
 import { withAuthority } from '../cluster.js'
 import { keyOf, nameOf } from '../edits/object-record.js'
 import { policyLosses, removePolicyRules } from './network-policies.js'
-import { objectsWork } from './objects.js'
+import { type AddonObjects, objectsWork } from './objects.js'
 import { ownObjects, readManifests } from './wanted.js'
 
 /** The newest default StorageClass wins. A new one must not take that from the owner's. */
@@ -17,7 +17,7 @@ const withoutSecondDefault = async (client: KubernetesClient, object: Kubernetes
   return { ...object, metadata: { ...object.metadata, annotations: { ...object.metadata.annotations, [defaultClassAnnotation]: 'false' } } }
 }
 
-export const reconcileBuiltIn = objectsWork({
+const builtIn: AddonObjects = {
   name: 'built-in',
   lossesThrough: policyLosses,
   cleanUp: removePolicyRules,
@@ -25,7 +25,10 @@ export const reconcileBuiltIn = objectsWork({
     const objects = builtInObjects(cluster).map((object) => (issuedAgain.length > 0 ? withAuthority(object, issuedAgain) : object))
     return client ? Promise.all(objects.map((object) => withoutSecondDefault(client, object))) : objects
   },
-})
+}
+
+export const reconcileBuiltIn = objectsWork(builtIn)
+export const updateBuiltIn = objectsWork({ ...builtIn, keepsFormer: true })
 
 export const reconcileManifests = objectsWork({
   name: 'manifests',
