@@ -1,3 +1,4 @@
+import { encryptionCodes } from '../features/encryption/problems.js'
 import { addonCodes } from './codes/addons.js'
 import { adoptCodes } from './codes/adopt.js'
 import { backupCodes } from './codes/backup.js'
@@ -95,6 +96,7 @@ const entries: Record<ProblemName, CodeEntry> = {
   ...addonCodes,
   ...adoptCodes,
   ...guardCodes,
+  ...encryptionCodes,
 }
 
 /** Every problem that quorate can report, by code, with its name. */

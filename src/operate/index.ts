@@ -1,5 +1,6 @@
 /** The commands as functions. They return values and emit events. */
 
+export { rotateKey } from '../features/encryption/operate/rotate-key.js'
 export { adopt } from './commands/adopt.js'
 export { advise } from './commands/advise.js'
 export { apply, up } from './commands/apply.js'
@@ -28,7 +29,6 @@ export { planReboot, rebootMachines } from './commands/reboot.js'
 export { examineRemains, type Remains, recover } from './commands/recover.js'
 export { restore } from './commands/restore.js'
 export { planRotation, rotateAuthorities } from './commands/rotate-ca.js'
-export { rotateKey } from './commands/rotate-key.js'
 export { listSetAside, pruneSetAside } from './commands/set-aside.js'
 export { check, status } from './commands/status.js'
 export { planUpdate, update } from './commands/update/update.js'

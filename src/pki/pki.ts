@@ -1,4 +1,5 @@
 import { X509Certificate } from 'node:crypto'
+import { sharedKeyFiles } from '../features/encryption/pki.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { problemError } from '../model/problem.js'
@@ -12,7 +13,6 @@ import {
   readAuthorities,
   trustedBy,
 } from './authorities.js'
-import { sharedKeyFiles } from './encryption.js'
 import { type Expiry, listExpiry } from './expiry.js'
 import { filesFor } from './files.js'
 import { hostedSecrets } from './hosted.js'

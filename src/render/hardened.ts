@@ -1,8 +1,8 @@
+import { encryptionConfig } from '../features/encryption/render.js'
 import type { Cluster } from '../model/cluster.js'
 import { encryptionFlag, enforcesBaseline, isHardened, ownApiFlags, ownAuthentication } from '../model/hardened.js'
 import { renderAdmissionConfig } from './admission.js'
 import { auditDir, renderAuditPolicy } from './audit-policy.js'
-import { encryptionConfig } from './encryption.js'
 import { type ControlPlanePart, type PartFile, partPath } from './part.js'
 
 /** For TLS 1.2: forward secrecy and authenticated encryption. All suites of TLS 1.3 have both. */

@@ -69,19 +69,6 @@ version that the cluster will run, so a flag that a new version has removed stop
     explain: 'A lower quota must leave a fifth of its space free. Without the flag, the quota is 4 GiB.',
     exit: 2,
   },
-  'encryption-change-unsafe': {
-    title: 'Data would become unreadable',
-    message: 'with the new encryption configuration, {reason}',
-    remedy: '{next}',
-    explain: `The first provider of a resource encrypts, and all of them decrypt. Without a configuration, there is only identity.
-API servers restart one after another, so change the provider or key in separate steps, and apply each:
-
-  1. Add the new one after the present one.
-  2. Move the new one to the first place.
-  3. Write all objects again: quorate kubectl get secrets -A -o json | quorate kubectl replace -f -
-  4. Remove the previous one. If only identity is left, you can remove the file.`,
-    exit: 2,
-  },
   'backup-needs-keys': {
     title: 'Backup needs other encryption keys',
     message: 'the data of the backup may need {keys}, which {path} does not have',

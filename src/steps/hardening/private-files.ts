@@ -1,6 +1,6 @@
+import { sharedKeysPath } from '../../features/encryption/render.js'
 import { guestScript } from '../../machine/guest-script.js'
 import { encryptsSecrets, isHardened } from '../../model/hardened.js'
-import { sharedKeysPath } from '../../render/encryption.js'
 import { kubeletUnitPath } from '../../render/systemd.js'
 import { kubeletConfigPath } from '../../render/worker-kubelet.js'
 import type { StepContext } from '../context.js'

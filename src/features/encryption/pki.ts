@@ -1,8 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
-import type { Cluster, MachineSpec } from '../model/cluster.js'
-import { encryptsSecrets } from '../model/hardened.js'
-import type { ManagedFile } from '../model/managed-file.js'
+import type { Cluster, MachineSpec } from '../../model/cluster.js'
+import { encryptsSecrets } from '../../model/hardened.js'
+import type { ManagedFile } from '../../model/managed-file.js'
+import { replaceFile } from '../../pki/store.js'
 import {
   type Encryption,
   type EncryptionKey,
@@ -12,8 +13,7 @@ import {
   sharedKeysPath,
   sharedText,
   unencrypted,
-} from '../render/encryption.js'
-import { replaceFile } from './store.js'
+} from './render.js'
 
 /**
  * Changes of the keys for Secrets. Switching encryption on, replacing the key and switching it off are the same three phases:

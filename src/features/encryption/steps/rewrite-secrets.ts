@@ -1,8 +1,8 @@
-import { mapFewAtOnce } from '../../base/few-at-once.js'
-import { reasonOf } from '../../base/reason.js'
-import { ApiError } from '../../client/kubernetes-error.js'
-import { type ApiAccess, askApiServer } from '../../drain/access.js'
-import { problemError } from '../../model/problem.js'
+import { mapFewAtOnce } from '../../../base/few-at-once.js'
+import { reasonOf } from '../../../base/reason.js'
+import { ApiError } from '../../../client/kubernetes-error.js'
+import { type ApiAccess, askApiServer } from '../../../drain/access.js'
+import { problemError } from '../../../model/problem.js'
 
 /** Few enough that the requests of users do not wait behind them. */
 const atOnce = 4

@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs'
 import type { Cluster } from '../../../model/cluster.js'
 import { encryptsSecrets } from '../../../model/hardened.js'
 import type { Plan, PlannedStep } from '../../../model/plan.js'
-import { beginningWith, forgetting, isSettled, keepEncryption, makeKey, reading, writesPlain, writing } from '../../../pki/encryption.js'
-import { type Encryption, plain, readEncryption, unencrypted } from '../../../render/encryption.js'
-import type { Target } from '../../access/place.js'
+import type { Target } from '../../../operate/access/place.js'
+import { beginningWith, forgetting, isSettled, keepEncryption, makeKey, reading, writesPlain, writing } from '../pki.js'
+import { type Encryption, plain, readEncryption, unencrypted } from '../render.js'
 
 type Place = Pick<Target, 'cluster' | 'state'>
 
@@ -32,7 +32,7 @@ export const beginEncryption = async (target: Place): Promise<Cluster> => {
 }
 
 /**
- * Enters the next phase of pki/encryption.ts. All API servers must run with the current one. Returns the cluster to apply then, and what the
+ * Enters the next phase of features/encryption/pki.ts. All API servers must run with the current one. Returns the cluster to apply then, and what the
  * phase does; undefined at the end.
  */
 export const nextPhase = async (target: Place, rewrite: () => Promise<void>): Promise<{ cluster: Cluster; aim: string } | undefined> => {

@@ -2,6 +2,9 @@ import { join } from 'node:path'
 import { controlPlanes } from '../../../model/cluster.js'
 import { encryptionFlag, encryptsSecrets, hasOwnEncryption } from '../../../model/hardened.js'
 import { type Problem, problem } from '../../../model/problem.js'
+import type { Context } from '../../../operate/change/context.js'
+import { manifestOf } from '../../../steps/static-pods/files.js'
+import { commandOf } from '../../../steps/static-pods/manifest.js'
 import {
   type Encryption,
   encryptionConfigPath,
@@ -11,10 +14,7 @@ import {
   sharedKeysPath,
   sharedText,
   unencrypted,
-} from '../../../render/encryption.js'
-import { manifestOf } from '../../../steps/static-pods/files.js'
-import { commandOf } from '../../../steps/static-pods/manifest.js'
-import type { Context } from '../../change/context.js'
+} from '../render.js'
 
 /** What a control plane has. */
 export interface MachineKeys {

@@ -2,9 +2,9 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { stringify } from 'yaml'
 import { z } from 'zod'
-import { parseRecord } from '../config/record.js'
-import { problemError } from '../model/problem.js'
-import { type PartFile, partPath } from './part.js'
+import { parseRecord } from '../../config/record.js'
+import { problemError } from '../../model/problem.js'
+import { type PartFile, partPath } from '../../render/part.js'
 
 /** The form of Secrets that are not encrypted. Kubernetes gives this name to the provider for them. */
 export const plain = 'identity'
@@ -30,7 +30,7 @@ const schema = z.strictObject({
   rotates: z.boolean().optional(),
 })
 
-/** The keys of Secrets, and how far their change has come. pki/encryption.ts changes them. */
+/** The keys of Secrets, and how far their change has come. features/encryption/pki.ts changes them. */
 export type Encryption = z.infer<typeof schema>
 
 export const unencrypted: Encryption = { serial: 0, forms: [plain], keys: [] }

@@ -1,17 +1,17 @@
-import type { CheckResult } from '../../model/check.js'
-import type { ClientFigures } from '../../model/event.js'
-import { encryptsSecrets, hasOwnEncryption } from '../../model/hardened.js'
-import { problemError } from '../../model/problem.js'
-import { keepEncryption, makeKey, reading } from '../../pki/encryption.js'
-import { readEncryption } from '../../render/encryption.js'
-import { requireRunning } from '../access/running.js'
-import { findTarget } from '../access/target.js'
-import type { Context } from '../change/context.js'
-import { change } from '../change/path.js'
-import type { ApplyOptions } from '../options.js'
-import { outcomeOfApply, proposalToApply } from '../reconcile/applying.js'
-import { withoutOtherEdits } from '../reconcile/other-edits.js'
-import { type ApplyResult, reconcile } from '../reconcile/reconcile.js'
+import type { CheckResult } from '../../../model/check.js'
+import type { ClientFigures } from '../../../model/event.js'
+import { encryptsSecrets, hasOwnEncryption } from '../../../model/hardened.js'
+import { problemError } from '../../../model/problem.js'
+import { requireRunning } from '../../../operate/access/running.js'
+import { findTarget } from '../../../operate/access/target.js'
+import type { Context } from '../../../operate/change/context.js'
+import { change } from '../../../operate/change/path.js'
+import type { ApplyOptions } from '../../../operate/options.js'
+import { outcomeOfApply, proposalToApply } from '../../../operate/reconcile/applying.js'
+import { withoutOtherEdits } from '../../../operate/reconcile/other-edits.js'
+import { type ApplyResult, reconcile } from '../../../operate/reconcile/reconcile.js'
+import { keepEncryption, makeKey, reading } from '../pki.js'
+import { readEncryption } from '../render.js'
 
 export interface KeyRotated {
   cluster: string
@@ -23,7 +23,7 @@ export interface KeyRotated {
 }
 
 /**
- * Replaces the key of Secrets in the phases of pki/encryption.ts. After an interruption, another call continues, and so does `apply`. Throws
+ * Replaces the key of Secrets in the phases of features/encryption/pki.ts. After an interruption, another call continues, and so does `apply`. Throws
  * secrets-not-encrypted and cluster-unhealthy before any change, and the errors of `apply`.
  */
 export const rotateKey = async (file: string | undefined, options: ApplyOptions): Promise<KeyRotated> => {

@@ -1,5 +1,5 @@
 import { parse } from 'yaml'
-import type { MemberClient } from './access.js'
+import type { MemberClient } from '../../etcd/access.js'
 
 /** A way to read or write values. `name` is the start of such values in etcd, without `k8s:enc:` and the version. */
 export interface Cipher {
