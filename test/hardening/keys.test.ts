@@ -9,8 +9,8 @@ import { examineEncryption } from '../../src/features/encryption/operate/refusal
 import { takeSavedKeys } from '../../src/features/encryption/operate/restore.js'
 import { beginningWith, keepEncryption, makeKey, reading } from '../../src/features/encryption/pki.js'
 import { encryptionName, readEncryption, renderEncryptionConfig, sharedKeysPath, sharedText } from '../../src/features/encryption/render.js'
+import { encryptsSecrets } from '../../src/features/hardening/model.js'
 import { fakeFleet } from '../../src/machine/fake.js'
-import { encryptsSecrets } from '../../src/model/hardened.js'
 import { partOf } from '../../src/render/control-plane-parts.js'
 import { stacked } from '../render/clusters.js'
 

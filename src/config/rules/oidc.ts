@@ -1,4 +1,4 @@
-import { ownApiFlags } from '../../model/hardened.js'
+import { ownApiFlags } from '../../features/hardening/model.js'
 import { doubtful, type Finding, pathText, wrong } from '../finding.js'
 import type { Rule } from './rule.js'
 

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
-import { encryptsSecrets } from '../../model/hardened.js'
 import type { ManagedFile } from '../../model/managed-file.js'
 import { replaceFile } from '../../pki/store.js'
+import { encryptsSecrets } from '../hardening/model.js'
 import {
   type Encryption,
   type EncryptionKey,

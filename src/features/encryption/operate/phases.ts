@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs'
 import type { Cluster } from '../../../model/cluster.js'
-import { encryptsSecrets } from '../../../model/hardened.js'
 import type { Plan, PlannedStep } from '../../../model/plan.js'
 import type { Target } from '../../../operate/access/place.js'
+import { encryptsSecrets } from '../../hardening/model.js'
 import { beginningWith, forgetting, isSettled, keepEncryption, makeKey, reading, writesPlain, writing } from '../pki.js'
 import { type Encryption, plain, readEncryption, unencrypted } from '../render.js'
 

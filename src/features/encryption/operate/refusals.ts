@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import { controlPlanes } from '../../../model/cluster.js'
-import { encryptionFlag, encryptsSecrets, hasOwnEncryption } from '../../../model/hardened.js'
 import { type Problem, problem } from '../../../model/problem.js'
 import type { Context } from '../../../operate/change/context.js'
 import { manifestOf } from '../../../steps/static-pods/files.js'
 import { commandOf } from '../../../steps/static-pods/manifest.js'
+import { encryptionFlag, encryptsSecrets, hasOwnEncryption } from '../../hardening/model.js'
 import {
   type Encryption,
   encryptionConfigPath,

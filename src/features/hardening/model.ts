@@ -1,4 +1,4 @@
-import type { Cluster } from './cluster.js'
+import type { Cluster } from '../../model/cluster.js'
 
 export const isHardened = ({ security }: Pick<Cluster, 'security'>): boolean => security?.profile === 'hardened'
 

@@ -1,9 +1,9 @@
-import { encryptionConfig } from '../features/encryption/render.js'
-import type { Cluster } from '../model/cluster.js'
-import { encryptionFlag, enforcesBaseline, isHardened, ownApiFlags, ownAuthentication } from '../model/hardened.js'
-import { renderAdmissionConfig } from './admission.js'
+import type { Cluster } from '../../../model/cluster.js'
+import { renderAdmissionConfig } from '../../../render/admission.js'
+import { type ControlPlanePart, type PartFile, partPath } from '../../../render/part.js'
+import { encryptionConfig } from '../../encryption/render.js'
+import { encryptionFlag, enforcesBaseline, isHardened, ownApiFlags, ownAuthentication } from '../model.js'
 import { auditDir, renderAuditPolicy } from './audit-policy.js'
-import { type ControlPlanePart, type PartFile, partPath } from './part.js'
 
 /** For TLS 1.2: forward secrecy and authenticated encryption. All suites of TLS 1.3 have both. */
 const cipherSuites = ['ECDSA', 'RSA'].flatMap((key) =>

@@ -1,10 +1,10 @@
-import { enforcesBaseline, isHardened } from '../../model/hardened.js'
-import { hardeningStage } from '../../plan/hardening-phases.js'
-import { exemptWorkloads, removeExemptions } from '../../steps/hardening/pod-security.js'
-import { protectFiles } from '../../steps/hardening/private-files.js'
-import type { Session } from '../access/session.js'
-import type { Contribution } from '../change/contribution.js'
-import { possibleFiles } from '../state/applied.js'
+import type { Session } from '../../operate/access/session.js'
+import type { Contribution } from '../../operate/change/contribution.js'
+import { possibleFiles } from '../../operate/state/applied.js'
+import { enforcesBaseline, isHardened } from './model.js'
+import { hardeningStage } from './plan.js'
+import { exemptWorkloads, removeExemptions } from './steps/pod-security.js'
+import { protectFiles } from './steps/private-files.js'
 
 /** The phases of the hardened profile, for a cluster that has it, or may have had it. */
 export const hardening = async ({ cluster, state }: Session): Promise<Contribution> => {

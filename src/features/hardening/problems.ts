@@ -1,6 +1,6 @@
-import type { CodeEntries } from '../problem.js'
+import type { CodeEntries } from '../../model/problem.js'
 
-/** Q178 and Q71: the hardened profile, and the keys of Secrets. */
+/** The hardened profile. */
 export const hardeningCodes = {
   'profile-needs-machines': {
     title: 'No hardened profile for a hosted control plane',

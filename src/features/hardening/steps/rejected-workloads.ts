@@ -1,4 +1,4 @@
-import type { KubernetesClient } from '../../client/kubernetes.js'
+import type { KubernetesClient } from '../../../client/kubernetes.js'
 import { baselineViolations, type PodTemplate } from './baseline.js'
 
 export const enforceLabel = 'pod-security.kubernetes.io/enforce'

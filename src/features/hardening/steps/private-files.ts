@@ -1,10 +1,10 @@
-import { sharedKeysPath } from '../../features/encryption/render.js'
-import { guestScript } from '../../machine/guest-script.js'
-import { encryptsSecrets, isHardened } from '../../model/hardened.js'
-import { kubeletUnitPath } from '../../render/systemd.js'
-import { kubeletConfigPath } from '../../render/worker-kubelet.js'
-import type { StepContext } from '../context.js'
-import type { StepWork } from '../step.js'
+import { guestScript } from '../../../machine/guest-script.js'
+import { kubeletUnitPath } from '../../../render/systemd.js'
+import { kubeletConfigPath } from '../../../render/worker-kubelet.js'
+import type { StepContext } from '../../../steps/context.js'
+import type { StepWork } from '../../../steps/step.js'
+import { sharedKeysPath } from '../../encryption/render.js'
+import { encryptsSecrets, isHardened } from '../model.js'
 
 /** CIS 1.1.1 to 1.1.9, 4.1.1 and 4.1.9. kubeadm and the network plugin write some of them for everybody. */
 const privatePatterns = [

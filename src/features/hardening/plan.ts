@@ -1,6 +1,6 @@
-import { type Cluster, nodes } from '../model/cluster.js'
-import { enforcesBaseline } from '../model/hardened.js'
-import { all, phase, type Stage, same } from './phases.js'
+import { type Cluster, nodes } from '../../model/cluster.js'
+import { all, phase, type Stage, same } from '../../plan/phases.js'
+import { enforcesBaseline } from './model.js'
 
 /** Only for a cluster that has the hardened profile, or loses it. */
 export const hardeningStage = (cluster: Cluster): Stage => ({
