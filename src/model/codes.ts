@@ -1,5 +1,6 @@
 import { encryptionCodes } from '../features/encryption/problems.js'
 import { hardeningCodes } from '../features/hardening/problems.js'
+import { monitoringCodes } from '../features/metrics/problems.js'
 import { addonCodes } from './codes/addons.js'
 import { adoptCodes } from './codes/adopt.js'
 import { backupCodes } from './codes/backup.js'
@@ -28,8 +29,6 @@ import { hostCodes } from './codes/hosts.js'
 import { imageCodes } from './codes/image.js'
 import { labCodes } from './codes/lab.js'
 import { machineCodes } from './codes/machine.js'
-import { metricsEndpointCodes } from './codes/metrics-endpoints.js'
-import { monitoringCodes } from './codes/monitoring.js'
 import { nodeCodes } from './codes/nodes.js'
 import { observedBackupCodes } from './codes/observed-backups.js'
 import { otherSoftwareCodes } from './codes/other-software.js'
@@ -88,7 +87,6 @@ const entries: Record<ProblemName, CodeEntry> = {
   ...functionCheckCodes,
   ...evictionCodes,
   ...fenceCodes,
-  ...metricsEndpointCodes,
   ...takeBackCodes,
   ...takeoverCodes,
   ...controlPlaneSettingCodes,

@@ -1,6 +1,7 @@
 /** The commands as functions. They return values and emit events. */
 
 export { rotateKey } from '../features/encryption/operate/rotate-key.js'
+export { type MetricsConfig, metricsConfig } from '../features/metrics/operate.js'
 export { adopt } from './commands/adopt.js'
 export { advise } from './commands/advise.js'
 export { apply, up } from './commands/apply.js'
@@ -19,7 +20,6 @@ export { kubeconfig, kubectl, ssh } from './commands/kubectl.js'
 export { leave, planLeave } from './commands/leave.js'
 export { loadImages, removeImages } from './commands/load-images.js'
 export { machines } from './commands/machines.js'
-export { type MetricsConfig, metricsConfig } from './commands/metrics-config.js'
 export { forget, type ObservedCluster, observe } from './commands/observe.js'
 export { openBackup } from './commands/open-backup.js'
 export { plan } from './commands/plan.js'

@@ -1,5 +1,5 @@
+import { jobsOn, metricsPorts } from '../features/metrics/model.js'
 import { balancers, type Cluster, controlPlanes, entriesOf, etcdMachines, type MachineSpec, nodes, workers } from '../model/cluster.js'
-import { jobsOn, metricsPorts } from '../model/metrics.js'
 import { proxyAlivePort } from '../model/proxy.js'
 import { gossipPort, metricsPort } from '../render/addons/metallb.js'
 import { apiServerPort, nodeLocalPort, proxyPlace } from '../render/endpoint.js'

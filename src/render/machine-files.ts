@@ -1,4 +1,5 @@
 import { podCidrOf } from '../config/pod-cidr.js'
+import { metricsFiles } from '../features/metrics/render/services.js'
 import { type Cluster, controlPlanes, etcdMachines, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { proxyIn } from '../model/proxy.js'
@@ -29,7 +30,6 @@ import {
 } from './kubeadm.js'
 import { labResolvPath, renderLabResolv } from './kubelet.js'
 import { kubeletPatchFiles } from './kubelet-patch.js'
-import { metricsFiles } from './metrics.js'
 import { nginxConfigPath, renderNginx } from './nginx.js'
 import { renderNodeLocal } from './node-local.js'
 import type { RenderOptions } from './options.js'

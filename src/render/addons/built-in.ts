@@ -1,10 +1,10 @@
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
+import { scrapeAccess } from '../../features/metrics/render/scrape-access.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Addon } from './addon.js'
 import { localStorage } from './local-storage.js'
 import { metricsServer } from './metrics-server.js'
 import { networkPolicies } from './network-policies.js'
-import { scrapeAccess } from './scrape-access.js'
 
 /** By their value of `only` in bundle/bundle.yaml. */
 export const builtInAddons: Readonly<Record<string, Addon>> = {

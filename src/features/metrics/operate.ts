@@ -4,13 +4,13 @@ import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { replaceFile } from '../../base/atomic-file.js'
 import { reasonOf } from '../../base/reason.js'
-import { hasMetrics, metricsAccount, metricsNamespace } from '../../model/metrics.js'
 import { problemError } from '../../model/problem.js'
-import { type MonitoringFile, type MonitoringOptions, monitoringFiles, writtenBy } from '../../monitoring/files.js'
+import type { Session } from '../../operate/access/session.js'
+import { findRunning, withSession } from '../../operate/access/target.js'
+import type { VerbOptions } from '../../operate/options.js'
 import { packageFile } from '../../package.js'
-import type { Session } from '../access/session.js'
-import { findRunning, withSession } from '../access/target.js'
-import type { VerbOptions } from '../options.js'
+import { hasMetrics, metricsAccount, metricsNamespace } from './model.js'
+import { type MonitoringFile, type MonitoringOptions, monitoringFiles, writtenBy } from './monitoring/files.js'
 
 export interface MetricsConfigRequest {
   /** The folder to write. */

@@ -1,5 +1,5 @@
-import { machineMetrics as gauge, jobName, type ScrapeJob } from '../model/metrics.js'
-import { haproxyBackend } from '../render/haproxy.js'
+import { haproxyBackend } from '../../../render/haproxy.js'
+import { machineMetrics as gauge, jobName, type ScrapeJob } from '../model.js'
 import { recorded } from './recording.js'
 
 interface Panel {

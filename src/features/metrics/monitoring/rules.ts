@@ -1,5 +1,5 @@
-import { codes } from '../model/codes.js'
-import { problemCodes } from '../model/problem-codes.js'
+import { codes } from '../../../model/codes.js'
+import { problemCodes } from '../../../model/problem-codes.js'
 import type { Alert } from './alert.js'
 import { exporterAlerts } from './exporter-alerts.js'
 import { instanceAlerts, metricsMissing, outageAlerts } from './machine-alerts.js'

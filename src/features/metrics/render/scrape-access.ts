@@ -1,4 +1,5 @@
-import type { KubernetesObject } from '../../client/kubernetes-object.js'
+import type { KubernetesObject } from '../../../client/kubernetes-object.js'
+import { type Addon, permit, role } from '../../../render/addons/addon.js'
 import {
   hasMetrics,
   jobName,
@@ -10,8 +11,7 @@ import {
   type ScrapeTarget,
   scrapeJobs,
   scrapeTargets,
-} from '../../model/metrics.js'
-import { type Addon, permit, role } from './addon.js'
+} from '../model.js'
 
 const account: KubernetesObject = {
   apiVersion: 'v1',

@@ -1,7 +1,7 @@
 /** What `spec.metrics` offers to Prometheus: the contract between the machines, the scrape configuration and the rules. */
 
-import { type Cluster, hasVirtualIp, type MachineSpec, type Role } from './cluster.js'
-import { proxyIn } from './proxy.js'
+import { type Cluster, hasVirtualIp, type MachineSpec, type Role } from '../../model/cluster.js'
+import { proxyIn } from '../../model/proxy.js'
 
 export const scrapeJobs = ['apiserver', 'etcd', 'haproxy', 'machine'] as const
 export type ScrapeJob = (typeof scrapeJobs)[number]

@@ -1,5 +1,5 @@
-import type { Cluster } from '../model/cluster.js'
-import { jobName, type ScrapeJob, scrapeJobs, scrapeTargets } from '../model/metrics.js'
+import type { Cluster } from '../../../model/cluster.js'
+import { jobName, type ScrapeJob, scrapeJobs, scrapeTargets } from '../model.js'
 
 /** Paths are relative to prometheus.yml. They and the names of jobs contain the cluster, so one Prometheus can scrape several. */
 export const rulesFile = 'quorate-rules.yml'

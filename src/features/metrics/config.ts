@@ -1,6 +1,6 @@
-import { hasMetrics, scrapeTargets } from '../../model/metrics.js'
-import { type Finding, pathText, wrong } from '../finding.js'
-import type { Rule } from './rule.js'
+import { type Finding, pathText, wrong } from '../../config/finding.js'
+import type { Rule } from '../../config/rules/rule.js'
+import { hasMetrics, scrapeTargets } from './model.js'
 
 const impossible = (path: string[], reason: string, remedy: string): Finding => ({
   ...wrong('metrics-not-possible', path, { field: pathText(path), reason, remedy }),

@@ -1,4 +1,4 @@
-import { machineMetrics as gauge } from '../model/metrics.js'
+import { machineMetrics as gauge } from '../model.js'
 import { type Alert, cluster, machine } from './alert.js'
 import { perMachine, recorded, survived, up, working } from './recording.js'
 

@@ -1,6 +1,6 @@
-import type { CodeEntries } from '../problem.js'
+import type { CodeEntries } from '../../model/problem.js'
 
-/** Q760: the files for Prometheus, and the pages of alerts that no check has. */
+/** Metrics, and the files for Prometheus. */
 export const monitoringCodes = {
   'metrics-not-enabled': {
     title: 'Cluster publishes no metrics',
@@ -48,5 +48,21 @@ was not applied yet, or somebody deleted the Secret. Nothing was written.`,
 something that quorate manages is missing. quorate plan lists the differences, and quorate apply (in a lab: quorate up)
 removes them.`,
     exit: 4,
+  },
+  'metrics-not-possible': {
+    title: 'Metrics not possible for this cluster',
+    message: '{field} cannot work, because {reason}',
+    remedy: '{remedy}',
+    explain: `spec.metrics opens the metrics of the programs that quorate runs on the machines of the cluster, at the address of each
+machine. The statistics page is a part of haproxy.`,
+    exit: 2,
+  },
+  'metrics-not-served': {
+    title: 'Machine does not serve its metrics',
+    message: 'the service for metrics does not start: {reason}',
+    remedy: 'if another program uses port 8405 or 8406, give it another one. To find it, run on {machine}: ss -ltnp',
+    explain: `quorate-metrics.service serves the metrics of the machine and of haproxy, and tries to start every five seconds. The
+cluster and its load balancers work without it.`,
+    exit: 1,
   },
 } satisfies CodeEntries

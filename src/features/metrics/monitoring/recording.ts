@@ -1,5 +1,5 @@
-import { jobName, machineMetrics, type ScrapeJob, scrapeJobs } from '../model/metrics.js'
-import { haproxyChecks } from '../render/haproxy.js'
+import { haproxyChecks } from '../../../render/haproxy.js'
+import { jobName, machineMetrics, type ScrapeJob, scrapeJobs } from '../model.js'
 
 /** Selects the series of some jobs. Other jobs of the same Prometheus can scrape the same programs. */
 export const ofJobs = (...jobs: (ScrapeJob | 'exporter')[]): string => `job${jobs.length > 1 ? '=~' : '='}"${jobs.map(jobName).join('|')}"`

@@ -1,5 +1,5 @@
 import { stringify } from 'yaml'
-import type { Cluster } from '../model/cluster.js'
+import type { Cluster } from '../../../model/cluster.js'
 import { grafanaDashboard } from './grafana.js'
 import { kubePrometheusObjects } from './kube-prometheus.js'
 import { authorityFile, prometheusConfig, rulesFile, tokenFile } from './prometheus.js'

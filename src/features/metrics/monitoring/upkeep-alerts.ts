@@ -1,4 +1,4 @@
-import { machineMetrics as gauge } from '../model/metrics.js'
+import { machineMetrics as gauge } from '../model.js'
 import { type Alert, cluster, forEach } from './alert.js'
 import { ofEtcd } from './recording.js'
 

@@ -1,5 +1,5 @@
-import type { Cluster } from '../model/cluster.js'
-import { jobName, metricsNamespace, metricsServiceLabel, type ScrapeJob, scrapeJobs, scrapeTargets } from '../model/metrics.js'
+import type { Cluster } from '../../../model/cluster.js'
+import { jobName, metricsNamespace, metricsServiceLabel, type ScrapeJob, scrapeJobs, scrapeTargets } from '../model.js'
 import { scrapeInterval, serverName } from './prometheus.js'
 import type { Rules } from './rules.js'
 

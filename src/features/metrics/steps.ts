@@ -1,11 +1,11 @@
-import { guestScript } from '../machine/guest-script.js'
-import { pick } from '../machine/ssh-fleet.js'
-import type { MachineFacts } from '../model/observed.js'
-import type { Difference } from '../model/plan.js'
-import { problem } from '../model/problem.js'
-import { metricsFiles, metricsPaths, metricsUnitPath, metricsUnits } from '../render/metrics.js'
-import type { StepContext } from './context.js'
-import type { StepWork } from './step.js'
+import { guestScript } from '../../machine/guest-script.js'
+import { pick } from '../../machine/ssh-fleet.js'
+import type { MachineFacts } from '../../model/observed.js'
+import type { Difference } from '../../model/plan.js'
+import { problem } from '../../model/problem.js'
+import type { StepContext } from '../../steps/context.js'
+import type { StepWork } from '../../steps/step.js'
+import { metricsFiles, metricsPaths, metricsUnitPath, metricsUnits } from './render/services.js'
 
 interface Work {
   /** Units that the machine needs. */

@@ -1,4 +1,4 @@
-import type { ProblemName } from '../model/problem-codes.js'
+import type { ProblemName } from '../../../model/problem-codes.js'
 
 /** An alert, before it becomes a rule. Texts are templates of Prometheus. */
 export interface Alert {
