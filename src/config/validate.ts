@@ -1,6 +1,6 @@
+import { addonCharts, addonManifests, policiesNeedRouted } from '../features/addons/config.js'
 import { metricsPossible } from '../features/metrics/config.js'
 import type { Finding } from './finding.js'
-import { addonCharts, addonManifests, policiesNeedRouted } from './rules/addons.js'
 import { machineAddresses, uniqueAddresses } from './rules/addresses.js'
 import { balancerAddresses, balancerHasUse, oddBalancers, someBalancer } from './rules/balancers.js'
 import { kubeletSettings, kubeProxySettings } from './rules/components.js'

@@ -1,7 +1,7 @@
+import { addonCodes } from '../features/addons/problems.js'
 import { encryptionCodes } from '../features/encryption/problems.js'
 import { hardeningCodes } from '../features/hardening/problems.js'
 import { monitoringCodes } from '../features/metrics/problems.js'
-import { addonCodes } from './codes/addons.js'
 import { adoptCodes } from './codes/adopt.js'
 import { backupCodes } from './codes/backup.js'
 import { bundleCodes } from './codes/bundle.js'

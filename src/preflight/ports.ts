@@ -1,7 +1,7 @@
+import { gossipPort, metricsPort } from '../features/addons/render/metallb.js'
 import { jobsOn, metricsPorts } from '../features/metrics/model.js'
 import { balancers, type Cluster, controlPlanes, entriesOf, etcdMachines, type MachineSpec, nodes, workers } from '../model/cluster.js'
 import { proxyAlivePort } from '../model/proxy.js'
-import { gossipPort, metricsPort } from '../render/addons/metallb.js'
 import { apiServerPort, nodeLocalPort, proxyPlace } from '../render/endpoint.js'
 import { etcdHealthPort } from '../render/etcd.js'
 import { type Traffic, udpPortsOf } from '../virtual-ip/connections.js'

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { loadCluster } from '../../src/config/load.js'
+import { inputOf } from '../../src/features/addons/steps/chart-input.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { inputOf } from '../../src/steps/addons/chart-input.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-addons-'))
 afterAll(() => rmSync(dir, { recursive: true }))

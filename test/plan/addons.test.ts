@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { addonStage } from '../../src/plan/addon-phases.js'
+import { addonStage } from '../../src/features/addons/plan.js'
 import { expand } from '../../src/plan/expand.js'
 import { demo } from '../demo.js'
 import { bootstrap } from './bootstrap.js'

@@ -1,6 +1,6 @@
 import type { z } from 'zod'
+import { addonSettings } from '../../features/addons/settings.js'
 import { metricsSettings } from '../../features/metrics/settings.js'
-import { addonSettings } from './addons.js'
 import { controlPlaneSettings } from './control-plane.js'
 import { egressSettings } from './egress.js'
 import { etcdSettings } from './etcd.js'

@@ -1,6 +1,6 @@
+import type { AddonScope } from '../../features/addons/operate/scope.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Tree } from '../change/engine.js'
-import type { AddonScope } from './addons.js'
 import type { Former } from './former-machines.js'
 
 /** What no fact tells about a change. */

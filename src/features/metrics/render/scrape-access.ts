@@ -1,5 +1,5 @@
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
-import { type Addon, permit, role } from '../../../render/addons/addon.js'
+import { type Addon, permit, role } from '../../addons/render/addon.js'
 import {
   hasMetrics,
   jobName,
