@@ -1,3 +1,4 @@
+import { needsGuestRoutes } from '../features/hosted/render/guest-routes.js'
 import {
   balancers,
   type Cluster,
@@ -11,7 +12,6 @@ import {
   workers,
 } from '../model/cluster.js'
 import type { Lane, Risk } from '../model/plan.js'
-import { needsGuestRoutes } from '../render/guest-routes.js'
 import type { PhaseId } from './phase-ids.js'
 
 /** Where a phase runs: once for the cluster, or on each selected machine. */

@@ -95,13 +95,6 @@ and the member waits for the disk instead of using the root file system.`,
 no data. The hidden data is unchanged.`,
     exit: 1,
   },
-  'hosted-files-with-version': {
-    title: 'New files together with a new version',
-    message: 'a hosted control plane cannot get {names} and another version of Kubernetes in one change',
-    remedy: 'apply the file with version {version} first, then change the version',
-    explain: 'The pods get their new version and flags first, so they would not find the files. Nothing was changed.',
-    exit: 2,
-  },
   'patch-rejected': {
     title: 'kubeadm cannot apply a patch',
     message: 'kubeadm cannot apply {path}: {complaint}',

@@ -1,8 +1,8 @@
-import type { Cluster } from '../model/cluster.js'
-import type { PodFacts } from '../model/observed.js'
-import { type HostedComponent, hostedNamespace } from '../render/hosted-names.js'
-import type { FirstAnswer } from './first-answer.js'
-import { podFactsOf } from './objects.js'
+import type { Cluster } from '../../model/cluster.js'
+import type { PodFacts } from '../../model/observed.js'
+import type { FirstAnswer } from '../../observe/first-answer.js'
+import { podFactsOf } from '../../observe/objects.js'
+import { type HostedComponent, hostedNamespace } from './render/names.js'
 
 /** The hosted control plane, as its host cluster reports it. */
 export interface HostedFacts {

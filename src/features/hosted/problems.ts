@@ -1,6 +1,6 @@
-import type { CodeEntries } from '../../problem.js'
+import type { CodeEntries } from '../../model/problem.js'
 
-/** Q165, Q166: a control plane that runs in another cluster, and its ports on the nodes. */
+/** A control plane that runs in another cluster, and its ports on the nodes. */
 export const hostedCodes = {
   'host-cluster-file-invalid': {
     title: 'Invalid host cluster',
@@ -149,5 +149,93 @@ host cluster, nor for an etcd that you operate yourself.
 
 quorate backup create works for a hosted control plane. Back up your own etcd with its own tools.`,
     exit: 2,
+  },
+  'hosted-files-with-version': {
+    title: 'New files together with a new version',
+    message: 'a hosted control plane cannot get {names} and another version of Kubernetes in one change',
+    remedy: 'apply the file with version {version} first, then change the version',
+    explain: 'The pods get their new version and flags first, so they would not find the files. Nothing was changed.',
+    exit: 2,
+  },
+  'hosted-pods-not-replaced': {
+    title: 'Hosted control plane not upgraded',
+    message: 'no further pod of {component} in {host} became ready with {version} within {seconds} s: {reason}',
+    remedy: 'quorate check {host}, and repair what it reports. Then run the same command again',
+    explain: `An upgrade replaces the pods of a hosted control plane one after another. The next one is stopped only when the previous one is
+ready, so the other pods continue to serve.
+
+Common causes: the host cluster has fewer Ready nodes than replicas, so a pod stays Pending; the API server does not reach etcd;
+or the new version rejects one of your flags in controlPlane.extraArgs. The log of a pod shows the last two:
+
+  quorate kubectl --file HOST.yaml -- -n quorate-NAME logs deploy/kube-apiserver
+
+To return to the previous version, run quorate upgrade --back.`,
+    exit: 1,
+  },
+  'host-cluster-unreachable': {
+    title: 'Host cluster unreachable',
+    message: 'no API server of the host cluster {host} answered /readyz within {seconds} s',
+    remedy: 'start the host cluster first: quorate status {host}',
+    explain: `The control plane of this cluster runs as pods in the host cluster, so quorate cannot change it while the
+host's API is down. API servers that already run continue. Nothing was changed.`,
+    exit: 1,
+  },
+  'host-cluster-keys-missing': {
+    title: 'No credentials for the host cluster',
+    message: 'this computer has no credentials for the host cluster {host}',
+    remedy: 'run quorate up {file}, or run this command on the computer that created the host cluster',
+    explain: `quorate creates the control plane through the API of the host cluster and needs its credentials. They are in
+the state directory on the computer that created it. Nothing was changed.`,
+    exit: 1,
+  },
+  'hosted-service-refused': {
+    title: 'Host cluster rejected the Service',
+    message: 'the host cluster {host} rejected the Service of the API servers: {message}',
+    remedy:
+      'choose another port or address in spec.controlPlane.hosted.service; kubectl get services -A in the host cluster shows those in use',
+    explain: `Only one Service can use a node port, and the port must be in the range that the host cluster's API servers
+allow. If you changed spec.network.nodePortRange in the host cluster file, apply that file first.`,
+    exit: 1,
+  },
+  'hosted-namespace-terminating': {
+    title: 'Previous control plane is still terminating',
+    message: 'the namespace {namespace} in {host} is still terminating after {seconds} s',
+    remedy: 'see what remains in the host cluster: kubectl get all,pdb,secrets -n {namespace}; then run the command again',
+    explain: `You took down a cluster with this name, and its pods in the host cluster have not stopped yet. Usually they
+run on a node that does not answer. Kubernetes accepts no new objects in a terminating namespace.`,
+    exit: 1,
+  },
+  'hosted-objects-left': {
+    title: 'Objects left in the host cluster',
+    message: 'could not remove all objects of {guest} from its host cluster {host}: {reason}',
+    remedy: 'if {host} is still in use, run there: kubectl delete namespace {namespace}',
+    explain: `A hosted control plane has a namespace in the host cluster, and the host's nodes have routes to its pods. If
+the host cluster or one of its nodes does not answer, they remain. They use memory and a node port. If you
+create a cluster with the same name again, it uses them.`,
+    exit: 1,
+  },
+  'host-cluster-lab-missing': {
+    title: 'Lab of the host cluster not running',
+    message: 'the machines of {cluster} join the lab of its host cluster {host}, which is not running',
+    remedy: 'quorate up {file}',
+    explain: `The machines of a cluster with a hosted control plane use the network of the host cluster's lab. Start the
+host cluster first. Nothing was changed.`,
+    exit: 1,
+  },
+  'lab-has-hosted-clusters': {
+    title: 'Lab has hosted clusters',
+    message: '{cluster} hosts the control plane of {guests}, whose machines use its lab',
+    remedy: 'run quorate down {first} first, then this command again',
+    explain: `The API servers of a hosted cluster run in this cluster, and its machines use the network of this lab. Take
+the hosted clusters down first. Nothing was changed.`,
+    exit: 1,
+  },
+  'hosts-have-hosted-clusters': {
+    title: 'Cluster hosts other control planes',
+    message: 'control planes of other clusters run in {cluster}: {guests}',
+    remedy: 'remove these clusters first: quorate leave NAME',
+    explain: `The API servers of these clusters are pods of this one. Without it, nobody could operate them any more. Nothing was
+changed.`,
+    exit: 1,
   },
 } satisfies CodeEntries

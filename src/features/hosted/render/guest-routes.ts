@@ -1,10 +1,10 @@
-import { parseAddress, parseCidr, within } from '../base/ipv4.js'
-import { podCidrOf } from '../config/pod-cidr.js'
-import { guestScript } from '../machine/guest-script.js'
-import { type Cluster, type Hosted, nodes } from '../model/cluster.js'
-import { libexec, type ManagedFile } from '../model/managed-file.js'
-import { guestFile } from '../package.js'
-import { networkUnit } from './routes.js'
+import { parseAddress, parseCidr, within } from '../../../base/ipv4.js'
+import { podCidrOf } from '../../../config/pod-cidr.js'
+import { guestScript } from '../../../machine/guest-script.js'
+import { type Cluster, type Hosted, nodes } from '../../../model/cluster.js'
+import { libexec, type ManagedFile } from '../../../model/managed-file.js'
+import { guestFile } from '../../../package.js'
+import { networkUnit } from '../../../render/routes.js'
 
 export const guestUnit = (guest: string): string => `quorate-guest-${guest}.service`
 const program = (guest: string): string => `${libexec}/guest-${guest}`

@@ -1,10 +1,10 @@
-import type { Cluster } from '../model/cluster.js'
-import { type HostedSecrets, hostedApiUrl } from '../render/hosted-names.js'
-import { type Authorities, signingFiles, trustedBy } from './authorities.js'
-import { renderKubeconfig } from './kubeconfig.js'
-import type { Leaves } from './leaves.js'
-import { controlPlaneSubjects, etcdClientSubject, kubeconfigSubjects, type Subject } from './subjects.js'
-import { userEtcdTls } from './user-etcd.js'
+import type { Cluster } from '../../model/cluster.js'
+import { type Authorities, signingFiles, trustedBy } from '../../pki/authorities.js'
+import { renderKubeconfig } from '../../pki/kubeconfig.js'
+import type { Leaves } from '../../pki/leaves.js'
+import { controlPlaneSubjects, etcdClientSubject, kubeconfigSubjects, type Subject } from '../../pki/subjects.js'
+import { userEtcdTls } from '../../pki/user-etcd.js'
+import { type HostedSecrets, hostedApiUrl } from './render/names.js'
 
 /** Nothing in the host cluster renews them. */
 const lasting = (subject: Subject): Subject => ({ ...subject, lasting: true })

@@ -1,4 +1,4 @@
-import type { Cluster, Hosted } from '../model/cluster.js'
+import type { Cluster, Hosted } from '../../../model/cluster.js'
 
 /** Components of a control plane. Each is a separate Deployment in the host cluster. */
 export const hostedComponents = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'] as const

@@ -1,10 +1,10 @@
 import { overlaps, parseAddress, parseCidr, parsePool, within } from '../../base/ipv4.js'
+import { defaults } from '../../config/defaults.js'
+import { doubtful, type FieldPath, type Finding, wrong } from '../../config/finding.js'
+import { validateTogether } from '../../config/neighbours.js'
+import { parsePortRange } from '../../config/port-range.js'
+import { listed, machinePath, type Rule } from '../../config/rules/rule.js'
 import { type Cluster, controlPlanes, etcdMachines, type Hosted, hostedReplicas, nodes } from '../../model/cluster.js'
-import { defaults } from '../defaults.js'
-import { doubtful, type FieldPath, type Finding, wrong } from '../finding.js'
-import { validateTogether } from '../neighbours.js'
-import { parsePortRange } from '../port-range.js'
-import { listed, machinePath, type Rule } from './rule.js'
 
 const hostedPath = (...rest: readonly (string | number)[]): FieldPath => ['spec', 'controlPlane', 'hosted', ...rest]
 

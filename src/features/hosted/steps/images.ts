@@ -1,10 +1,10 @@
-import { isSilence } from '../machine/ssh-errors.js'
-import { nodes } from '../model/cluster.js'
-import { problemError } from '../model/problem.js'
-import { hostedImages } from '../render/hosted-names.js'
-import type { StepContext } from './context.js'
+import { isSilence } from '../../../machine/ssh-errors.js'
+import { nodes } from '../../../model/cluster.js'
+import { problemError } from '../../../model/problem.js'
+import type { StepContext } from '../../../steps/context.js'
+import type { StepWork } from '../../../steps/step.js'
+import { hostedImages } from '../render/names.js'
 import { hostOf, onHostNodes, readyNodes } from './host-nodes.js'
-import type { StepWork } from './step.js'
 
 /** Label in containerd's store on the images that a hosted cluster uses. It distinguishes them from those of the host cluster itself. */
 export const hostedImageOwner = (guest: string): string => `quorate-${guest}`

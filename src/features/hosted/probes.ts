@@ -1,7 +1,7 @@
 import { pause } from '../../base/clock.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { FirstAnswer } from '../../observe/first-answer.js'
-import { observeHosted, podsOf } from '../../observe/hosted.js'
+import { observeHosted, podsOf } from './observe.js'
 
 /** Nodes on which the components of a hosted control plane run. */
 export interface HostedPods {

@@ -1,7 +1,7 @@
-import type { Cluster } from '../../model/cluster.js'
-import { type Problem, problem } from '../../model/problem.js'
-import { partOf } from '../../render/control-plane-parts.js'
-import { components } from '../../render/part.js'
+import type { Cluster } from '../../../model/cluster.js'
+import { type Problem, problem } from '../../../model/problem.js'
+import { partOf } from '../../../render/control-plane-parts.js'
+import { components } from '../../../render/part.js'
 
 const mountedBy = (cluster: Cluster): string[] =>
   components.flatMap((component) => {

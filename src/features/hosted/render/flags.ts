@@ -1,12 +1,12 @@
-import { duration } from '../base/duration.js'
-import { apiServerCount, type Cluster, etcdMachines } from '../model/cluster.js'
-import type { Timing } from '../model/timing.js'
-import { watchDrain } from './api-server-end.js'
-import { partOf } from './control-plane-parts.js'
-import { etcdClientUrl } from './etcd.js'
-import { type HostedComponent, hostedFilesDir } from './hosted-names.js'
-import { endpointReconciler } from './kubernetes-service.js'
-import { componentOfProgram } from './part.js'
+import { duration } from '../../../base/duration.js'
+import { apiServerCount, type Cluster, etcdMachines } from '../../../model/cluster.js'
+import type { Timing } from '../../../model/timing.js'
+import { watchDrain } from '../../../render/api-server-end.js'
+import { partOf } from '../../../render/control-plane-parts.js'
+import { etcdClientUrl } from '../../../render/etcd.js'
+import { endpointReconciler } from '../../../render/kubernetes-service.js'
+import { componentOfProgram } from '../../../render/part.js'
+import { type HostedComponent, hostedFilesDir } from './names.js'
 
 type Flags = Record<string, string | number | boolean | undefined>
 

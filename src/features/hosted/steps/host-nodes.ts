@@ -1,11 +1,11 @@
-import { until } from '../base/until.js'
-import type { KubernetesClient } from '../client/kubernetes.js'
-import type { Machine } from '../machine/machine.js'
-import { isSilence } from '../machine/ssh-errors.js'
-import { nodes } from '../model/cluster.js'
-import { problemError } from '../model/problem.js'
-import { nodeFactsOf } from '../observe/objects.js'
-import type { HostAccess, StepContext } from './context.js'
+import { until } from '../../../base/until.js'
+import type { KubernetesClient } from '../../../client/kubernetes.js'
+import type { Machine } from '../../../machine/machine.js'
+import { isSilence } from '../../../machine/ssh-errors.js'
+import { nodes } from '../../../model/cluster.js'
+import { problemError } from '../../../model/problem.js'
+import { nodeFactsOf } from '../../../observe/objects.js'
+import type { HostAccess, StepContext } from '../../../steps/context.js'
 
 export const hostOf = (ctx: StepContext): HostAccess => {
   if (!ctx.host) throw problemError('unexpected-step-error', { reason: 'no host cluster' })

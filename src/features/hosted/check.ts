@@ -1,10 +1,10 @@
-import { apiServerCount, type Cluster, hostedReplicas } from '../model/cluster.js'
-import type { ApiServerFacts, Observed } from '../model/observed.js'
-import { reasonNotReady } from '../observe/api-facts.js'
-import { type HostedFacts, podsOf } from '../observe/hosted.js'
-import { apiEndpoints } from '../render/endpoint.js'
-import { hostedComponents } from '../render/hosted-names.js'
-import { type Claim, defineClaim, type Finding, fine, judgeAll, listed, notSeen, unseen, wrong } from './claim.js'
+import { type Claim, defineClaim, type Finding, fine, judgeAll, listed, notSeen, unseen, wrong } from '../../check/claim.js'
+import { apiServerCount, type Cluster, hostedReplicas } from '../../model/cluster.js'
+import type { ApiServerFacts, Observed } from '../../model/observed.js'
+import { reasonNotReady } from '../../observe/api-facts.js'
+import { apiEndpoints } from '../../render/endpoint.js'
+import { type HostedFacts, podsOf } from './observe.js'
+import { hostedComponents } from './render/names.js'
 
 const isHosted = (cluster: Cluster): boolean => cluster.hosted !== undefined
 

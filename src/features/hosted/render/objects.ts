@@ -1,11 +1,13 @@
-import type { KubernetesObject } from '../client/kubernetes-object.js'
-import { type Cluster, type Hosted, hostedReplicas } from '../model/cluster.js'
-import type { Timing } from '../model/timing.js'
-import { drainSeconds } from './api-server-end.js'
-import { partOf } from './control-plane-parts.js'
-import { environmentList } from './environment.js'
-import { digestOf, filesAnnotation } from './files-annotation.js'
-import { controllerManagerPort, hostedCommand, schedulerPort } from './hosted-flags.js'
+import type { KubernetesObject } from '../../../client/kubernetes-object.js'
+import { type Cluster, type Hosted, hostedReplicas } from '../../../model/cluster.js'
+import type { Timing } from '../../../model/timing.js'
+import { drainSeconds } from '../../../render/api-server-end.js'
+import { partOf } from '../../../render/control-plane-parts.js'
+import { environmentList } from '../../../render/environment.js'
+import { digestOf, filesAnnotation } from '../../../render/files-annotation.js'
+import { componentOfProgram } from '../../../render/part.js'
+import { http2Environment } from '../../../render/systemd.js'
+import { controllerManagerPort, hostedCommand, schedulerPort } from './flags.js'
 import {
   type HostedComponent,
   type HostedFiles,
@@ -15,9 +17,7 @@ import {
   hostedImages,
   hostedNamespace,
   hostedService,
-} from './hosted-names.js'
-import { componentOfProgram } from './part.js'
-import { http2Environment } from './systemd.js'
+} from './names.js'
 
 /** Annotation on every object with the digest of its declaration. A later run uses it to find objects that are missing or differ. */
 export const hostedDigest = 'quorate.dev/digest'
