@@ -2,6 +2,7 @@ import { addonCodes } from '../features/addons/problems.js'
 import { encryptionCodes } from '../features/encryption/problems.js'
 import { hardeningCodes } from '../features/hardening/problems.js'
 import { monitoringCodes } from '../features/metrics/problems.js'
+import { takeoverCodes } from '../features/takeover/problems.js'
 import { adoptCodes } from './codes/adopt.js'
 import { backupCodes } from './codes/backup.js'
 import { bundleCodes } from './codes/bundle.js'
@@ -23,7 +24,6 @@ import { endpointNameCodes } from './codes/endpoint-names.js'
 import { evictionCodes } from './codes/eviction.js'
 import { fenceCodes } from './codes/fence.js'
 import { guardCodes } from './codes/guards.js'
-import { handOverCodes } from './codes/hand-over.js'
 import { historyCodes } from './codes/history.js'
 import { hostCodes } from './codes/hosts.js'
 import { imageCodes } from './codes/image.js'
@@ -41,7 +41,6 @@ import { serverCodes } from './codes/server.js'
 import { snapshotCodes } from './codes/snapshot.js'
 import { stepCodes } from './codes/steps.js'
 import { takeBackCodes } from './codes/take-back.js'
-import { takeoverCodes } from './codes/takeover.js'
 import { unpinnedCodes } from './codes/unpinned.js'
 import { upgradeCodes } from './codes/upgrade.js'
 import type { CodeEntry, Problem } from './problem.js'
@@ -69,7 +68,6 @@ const entries: Record<ProblemName, CodeEntry> = {
   ...upgradeCodes,
   ...rotationCodes,
   ...hardeningCodes,
-  ...handOverCodes,
   ...checkCodes,
   ...majorityCheckCodes,
   ...endpointNameCodes,

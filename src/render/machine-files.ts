@@ -1,5 +1,6 @@
 import { podCidrOf } from '../config/pod-cidr.js'
 import { metricsFiles } from '../features/metrics/render/services.js'
+import { listensEverywhere } from '../features/takeover/render.js'
 import { type Cluster, controlPlanes, etcdMachines, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { proxyIn } from '../model/proxy.js'
@@ -18,7 +19,6 @@ import { etcdConfigPath, etcdUnitPath, renderEtcdConfig, renderEtcdUnit } from '
 import { etcdGateFiles, etcdGateUnit, needsEtcdGate } from './etcd-health-gate.js'
 import { haproxyConfigPath, haproxySessionsPath, renderHaproxy } from './haproxy.js'
 import { hostsBlockPath, renderHostsBlock } from './hosts.js'
-import { listensEverywhere } from './kept.js'
 import {
   etcdPatchPath,
   kubeadmConfigPath,

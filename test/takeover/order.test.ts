@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
+import { takeoverStage } from '../../src/features/takeover/plan.js'
 import { expand, type Slot } from '../../src/plan/expand.js'
 import { rollOut } from '../../src/plan/rollout.js'
-import { takeoverStage } from '../../src/plan/takeover-phases.js'
 import { bootstrap } from '../plan/bootstrap.js'
 import { adopted } from './clusters.js'
 

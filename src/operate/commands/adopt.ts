@@ -8,6 +8,7 @@ import { wayToNamed } from '../../discover/logins.js'
 import { adoptEncryption } from '../../features/encryption/pki.js'
 import { parseEncryption, readEncryption, sharedKeysPath, unencrypted } from '../../features/encryption/render.js'
 import { encryptsSecrets } from '../../features/hardening/model.js'
+import { type TakeoverRequest, takeOver } from '../../features/takeover/operate/take-over.js'
 import { controlDirOf } from '../../machine/control-dir.js'
 import type { Machine } from '../../machine/machine.js'
 import { sshMachineOf } from '../../machine/ssh-fleet.js'
@@ -34,7 +35,6 @@ import { changing } from '../change/locks.js'
 import type { ChangeOptions } from '../options.js'
 import { keepApplied, keepIntended } from '../state/applied.js'
 import { type StateDir, stateOf } from '../state/state.js'
-import { type TakeoverRequest, takeOver } from './take-over.js'
 
 export type AdoptRequest = TakeoverRequest
 

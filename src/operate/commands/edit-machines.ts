@@ -1,6 +1,6 @@
 import { formatAddress, parseAddress, prefixLength } from '../../base/ipv4.js'
-import { withoutMachineKeep } from '../../config/edit-keep.js'
 import { addMachines, type MachineRow, moveMachine, removeMachines } from '../../config/edit-machines.js'
+import { withoutMachineKeep } from '../../features/takeover/config.js'
 import { pick } from '../../machine/ssh-fleet.js'
 import { type Cluster, etcdMachines, type MachineSpec, type Role, workers } from '../../model/cluster.js'
 import type { Plan } from '../../model/plan.js'

@@ -1,5 +1,6 @@
 import { addons } from '../../features/addons/operate/scope.js'
 import { hardening } from '../../features/hardening/operate.js'
+import { takeoverOfKubeadm } from '../../features/takeover/operate/tree.js'
 import { hasLoaded } from '../../image/loaded.js'
 import { coreStages as core, imagesStage } from '../../plan/phases.js'
 import { loadedImagesWork } from '../../steps/loaded-images.js'
@@ -13,7 +14,6 @@ import { removedMachines } from './former-machines.js'
 import { type LabPart, labMachines } from './lab-machines.js'
 import { nodeTrials } from './node-trials.js'
 import { isDowngrade } from './possible.js'
-import { takeoverOfKubeadm } from './takeover/tree.js'
 
 /**
  * What `apply` does, from top to bottom, for both its plan and its run. A feature is one line, and adds nothing if the cluster does not use it.

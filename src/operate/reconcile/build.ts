@@ -2,6 +2,7 @@ import { replaceFile } from '../../base/atomic-file.js'
 import { confirmCluster } from '../../check/run-checks.js'
 import { missingMembers } from '../../config/fixed-fields.js'
 import { expectAddons, noteAddons, reportAddons } from '../../features/addons/operate/scope.js'
+import { endTakeover, withAdopted } from '../../features/takeover/operate/tree.js'
 import type { Lab } from '../../lab/lab.js'
 import type { CheckResult } from '../../model/check.js'
 import { type Cluster, withoutMachines } from '../../model/cluster.js'
@@ -18,7 +19,6 @@ import type { BuildOptions } from './build-options.js'
 import type { Former } from './former-machines.js'
 import type { LabPart } from './lab-machines.js'
 import { requirePossible } from './possible.js'
-import { endTakeover, withAdopted } from './takeover/tree.js'
 
 export interface Built {
   outcome: RunOutcome

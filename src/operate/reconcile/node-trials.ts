@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
+import { keepsPrograms } from '../../features/takeover/model.js'
 import type { Cluster } from '../../model/cluster.js'
-import { keepsPrograms } from '../../model/kept.js'
 import { onTrial } from '../../steps/node-trial/trial.js'
 import type { Session } from '../access/session.js'
 import type { Contribution } from '../change/contribution.js'

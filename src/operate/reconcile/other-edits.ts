@@ -1,11 +1,11 @@
 import { changedFields } from '../../config/changed-fields.js'
+import { isUnfinished, readTakeover } from '../../features/takeover/operate/record.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
 import { problemError } from '../../model/problem.js'
 import { reachedAs, type Target, targetOf } from '../access/place.js'
 import type { Context } from '../change/context.js'
 import { readApplied, readIntended } from '../state/applied.js'
-import { isUnfinished, readTakeover } from '../state/takeover.js'
 
 /** Names what a command applies only because it is in the file. */
 export const warnOfOtherEdits = ({ baseline: { applied }, options: { emit } }: Context, inFile: Cluster): void => {
