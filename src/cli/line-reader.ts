@@ -1,9 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { mayHoldSecret } from '../config/typed-secrets.js'
 import type { Position } from '../model/problem.js'
 
-/** Reads lines of the user's files for error messages, each file once. Undefined for unreadable files, standard input and secrets. */
+/** Reads lines of the user's files for error messages, each file once. Returns undefined for unreadable files and standard input. */
 export const lineReader = (cwd: string): ((at: Position) => string | undefined) => {
   const files = new Map<string, string[]>()
   return (at) => {
@@ -16,6 +15,6 @@ export const lineReader = (cwd: string): ((at: Position) => string | undefined) 
       }
       files.set(at.file, lines)
     }
-    return mayHoldSecret(lines, at.line) ? undefined : lines[at.line - 1]
+    return lines[at.line - 1]
   }
 }

@@ -50,7 +50,6 @@ export const phaseIds = [
   'machines/renew',
   'machines/upload',
   'nodes/drain',
-  'nodes/register',
   'nodes/uncordon',
   'recovery/begin',
   'recovery/leave',

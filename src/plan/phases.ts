@@ -1,4 +1,3 @@
-import { needsGuestRoutes } from '../features/hosted/render/guest-routes.js'
 import {
   balancers,
   type Cluster,
@@ -12,6 +11,7 @@ import {
   workers,
 } from '../model/cluster.js'
 import type { Lane, Risk } from '../model/plan.js'
+import { needsGuestRoutes } from '../render/guest-routes.js'
 import type { PhaseId } from './phase-ids.js'
 
 /** Where a phase runs: once for the cluster, or on each selected machine. */
@@ -65,11 +65,6 @@ export interface Phase {
   title: string
   on: On
   needs: Need[]
-  /**
-   * Replaces `needs` in a return to an older minor version. No kube-proxy and no kubelet may be newer than an API server, so they change first
-   * instead of last (see also `nodesFirst` in rollout.ts).
-   */
-  needsInDowngrade?: Need[]
   lane: Lane
   risk: Risk
   /** The phase changes nothing and only waits for the result of others. */
@@ -84,8 +79,6 @@ export interface Stage {
   id: string
   title: string
   phases: Phase[]
-  /** What phases of other stages also wait for, if this stage is part of the run. */
-  delays?: Partial<Record<PhaseId, Need[]>>
 }
 
 const every = (cluster: Cluster): MachineSpec[] => cluster.machines
@@ -115,7 +108,6 @@ const entryMachines = (cluster: Cluster): MachineSpec[] => {
   return cluster.balancer === 'node-local' ? nodes(cluster) : []
 }
 
-const beforeInstall = [same('machines/upload'), same('images/load'), same('nodes/drain'), changing('machines/upload')]
 const nodesTitle = 'nodes have their pod subnet, zone and taints'
 const isHosted = (cluster: Cluster): boolean => cluster.hosted !== undefined
 
@@ -134,11 +126,12 @@ export const imagesStage: Stage = {
 }
 
 /**
- * The stages of every cluster. Only `needs` decides what waits for what: every control plane starts at once, and the wall time does not grow with
- * their number. A need of a phase that is not part of the run counts as met.
+ * The contents page of building a cluster, in the order of a runbook. Only `needs` decides what waits for what:
+ * every control plane starts at once, and the wall time does not grow with their number. A need of a phase that is not part of the run counts as met:
+ * `lab/...`, `images/...` and `restore/...` come from other trees.
  */
-export const coreStages = {
-  externalEtcd: {
+export const bootstrap: readonly Stage[] = [
+  {
     id: 'your-etcd',
     title: 'External etcd',
     phases: [
@@ -148,7 +141,7 @@ export const coreStages = {
       }),
     ],
   },
-  hostCluster: {
+  {
     id: 'host',
     title: 'Host cluster',
     phases: [
@@ -157,11 +150,10 @@ export const coreStages = {
       phase('hosted/version', 'control plane pods run the new version', 'cluster', [all('hosted/images'), changing('machines/upload')], {
         applies: isHosted,
         risk: 'restart',
-        needsInDowngrade: [all('hosted/images'), changing('machines/upload'), changing('worker/start')],
       }),
     ],
   },
-  machines: {
+  {
     id: 'machines',
     title: 'Machines',
     phases: [
@@ -179,12 +171,17 @@ export const coreStages = {
         workers,
         // A kubelet must not be newer than an API server.
         [same('machines/upload'), changing('machines/upload'), all('hosted/version')],
-        { rollout: oneByOne, needsInDowngrade: [same('machines/upload'), changing('machines/upload')] },
+        { rollout: oneByOne },
       ),
-      phase('machines/install', 'programs are installed', every, beforeInstall, {
-        needsInDowngrade: [...beforeInstall, all('cluster/objects')],
-        rollout: oneByOne,
-      }),
+      phase(
+        'machines/install',
+        'programs are installed',
+        every,
+        [same('machines/upload'), same('images/load'), same('nodes/drain'), changing('machines/upload')],
+        {
+          rollout: oneByOne,
+        },
+      ),
       phase(
         'machines/configure',
         'configuration and certificates are in place',
@@ -196,7 +193,7 @@ export const coreStages = {
       ),
     ],
   },
-  balancers: {
+  {
     id: 'balancer',
     title: 'Load balancers',
     phases: [
@@ -236,7 +233,7 @@ export const coreStages = {
       ),
     ],
   },
-  etcd: {
+  {
     id: 'etcd',
     title: 'etcd',
     phases: [
@@ -250,7 +247,7 @@ export const coreStages = {
       }),
     ],
   },
-  hostedControlPlane: {
+  {
     id: 'hosted',
     title: 'Hosted control plane',
     phases: [
@@ -262,7 +259,7 @@ export const coreStages = {
       }),
     ],
   },
-  controlPlanes: {
+  {
     id: 'control-plane',
     title: 'Control plane',
     phases: [
@@ -282,7 +279,7 @@ export const coreStages = {
       ),
     ],
   },
-  workers: {
+  {
     id: 'workers',
     title: 'Workers',
     phases: [
@@ -296,7 +293,7 @@ export const coreStages = {
       phase('nodes/uncordon', 'node accepts new pods', workers, [same('worker/start'), same('control-plane/start')], { rollout: oneByOne }),
     ],
   },
-  etcdMembers: {
+  {
     id: 'membership',
     title: 'etcd membership',
     phases: [
@@ -316,7 +313,7 @@ export const coreStages = {
       }),
     ],
   },
-  services: {
+  {
     id: 'cluster',
     title: 'Cluster services',
     phases: [
@@ -326,32 +323,26 @@ export const coreStages = {
       phase('cluster/plugin', 'the network plugin is installed as in your manifest', 'cluster', [all('control-plane/answer')], {
         applies: (c) => c.network.plugin.kind === 'manifest',
       }),
-      phase(
-        'cluster/objects',
-        'kube-proxy, CoreDNS and the test pods are declared',
-        'cluster',
-        [
-          all('control-plane/answer'),
-          // The endpoint must exist before pods use it.
-          all('balancer/start'),
-          all('balancer/settle'),
-          all('balancer/external'),
-          all('cluster/nodes-first'),
-          // kube-proxy must not be newer than the kubelet of its node.
-          changing('worker/start'),
-          // Pods must not use an image before the nodes have it. A dead worker must not prevent the repair of these objects.
-          changing('machines/upload'),
-          running('machines/upload'),
-        ],
-        { needsInDowngrade: [changing('machines/upload')] },
-      ),
+      phase('cluster/objects', 'kube-proxy, CoreDNS and the test pods are declared', 'cluster', [
+        all('control-plane/answer'),
+        // The endpoint must exist before pods use it.
+        all('balancer/start'),
+        all('balancer/settle'),
+        all('balancer/external'),
+        all('cluster/nodes-first'),
+        // kube-proxy must not be newer than the kubelet of its node.
+        changing('worker/start'),
+        // Pods must not use an image before the nodes have it. A dead worker must not prevent the repair of these objects.
+        changing('machines/upload'),
+        running('machines/upload'),
+      ]),
       // Nothing else in the cluster depends on this, so it runs while pods start.
       phase('cluster/kubeadm', 'the configuration for kubeadm is stored', 'cluster', [all('cluster/objects')], {
         applies: (c) => !isHosted(c),
       }),
     ],
   },
-  healthChecks: {
+  {
     id: 'claims',
     title: 'Health checks',
     phases: [
@@ -376,4 +367,4 @@ export const coreStages = {
       ),
     ],
   },
-} satisfies Record<string, Stage>
+]
