@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { shrinkSnapshot } from '../../src/backup/shrink.js'
+import { defaults } from '../../src/config/defaults.js'
 import { guestScript } from '../../src/machine/guest-script.js'
 import { runProcess } from '../../src/machine/process.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
@@ -15,8 +16,10 @@ import { stateOf } from '../../src/operate/state/state.js'
 import { readCertificate } from '../../src/pki/authorities.js'
 import { openPki } from '../../src/pki/pki.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
-import { demo } from '../demo.js'
+import { demo as literal } from '../demo.js'
 
+// A raw snapshot is read with the etcd of the cluster's bundle. That of another version would be compiled first.
+const demo = { ...literal, kubernetesVersion: defaults.kubernetesVersion }
 const binary = etcdBinary()
 const programs = dirname(binary ?? '')
 const root = mkdtempSync(join(tmpdir(), 'quorate-restored-'))
