@@ -82,6 +82,8 @@ export const buildWithKubeadm = async (on: Hosts): Promise<void> => {
     for (const name of nodes.slice(1, -1)) await on.sh(name, `${joins[0]} ${anyway}`)
   }
   await Promise.all([joinControlPlanes(), on.sh('w-1', `${joins.at(-1)} ${anyway}`)])
+  // `kubeadm join` returns when the kubelet has its certificate, which is before it registers.
+  await on.kubectl('wait --for=create node/w-1 --timeout 120s')
   await on.kubectl('label node w-1 shop.example/tier=front')
   // The pod needs the default ServiceAccount, which a controller creates after the namespace.
   await on.kubectl('create namespace shop --save-config')
