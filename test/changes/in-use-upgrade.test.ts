@@ -54,37 +54,53 @@ const atSecondControlPlane = () => {
   return (event) => started('control-plane/start/')(event) && ++count === 2
 }
 
-/** The steps that the last command is running, for the report of a failed write. The last line of the journal can be incomplete. */
-const runningSteps = () => {
+/** The events of all commands. A kill can leave a line incomplete. */
+const journal = () =>
+  readFileSync(journalOf(name, 'lab', state), 'utf8')
+    .split('\n')
+    .flatMap((line) => {
+      try {
+        return [JSON.parse(line)]
+      } catch {
+        return []
+      }
+    })
+
+/** Adds the steps that were running to the report of a failed write. */
+const withSteps = (events) => (report) => {
+  const [time] = /\d{4}-\S+Z/.exec(report) ?? []
   const steps = new Set()
-  const lines = readFileSync(journalOf(name, 'lab', state), 'utf8').split('\n')
-  for (const { type, step } of lines.slice(0, -1).map((line) => JSON.parse(line))) {
+  for (const { type, step } of events.filter(({ at }) => at <= time)) {
     if (type === 'run.started') steps.clear()
     if (type === 'step.started') steps.add(step)
     if (type === 'step.done') steps.delete(step)
   }
-  return [...steps].join(' ')
+  return `${report} | ${[...steps].join(' ')}`
 }
 
 /** Runs a command while clients use the application and write to the API. `before` runs while they already do. */
 const expectUnnoticed = async (args, before) => {
   const visitor = await startVisitor()
-  const writers = startKeptWriters(accessOf(join(state, 'labs', name, 'cluster', 'kubeconfig'), token), runningSteps)
+  const writers = startKeptWriters(accessOf(join(state, 'labs', name, 'cluster', 'kubeconfig'), token))
   await before()
   const { exit, out, err } = await run([...args, '-o', 'json'])
   const [written, visits] = await Promise.all([writers.stop(), visitor.stop()])
   expect(exit, out.slice(-3000) + err).toBe(0)
   expect(Math.min(written.writes, visits.length)).toBeGreaterThan(100)
-  expect.soft(written.failed, written.retried.join('\n')).toEqual([])
+  const events = journal()
+  expect.soft(written.failed.map(withSteps(events)), written.retried.map(withSteps(events)).join('\n')).toEqual([])
   expect.soft(visits.filter((line) => line !== 'ok')).toEqual([])
   await expectWorking()
   await expectEdits()
 
   const { checks, clients } = JSON.parse(out)
   expect(new Set(checks.map(({ verdict }) => verdict))).toEqual(new Set(['True']))
-  const measured = clients.find((client) => client.name === 'new connection, one retry')
+  const withRetry = (figures) => figures.find((client) => client.name === 'new connection, one retry')
+  const measured = withRetry(clients)
   expect(measured.requests).toBeGreaterThan(100)
   expect(measured.failed).toBeLessThan(measured.requests / 10)
+  const reported = events.find(({ type, run }) => type === 'clients.measured' && run === events.at(-1).run)
+  expect(withRetry(reported.clients).requests).toBeGreaterThan(100)
 }
 
 describe('a cluster with an application, under load', () => {

@@ -76,9 +76,9 @@ export const accessOf = (kubeconfig: string, token: string): Access => {
 
 /**
  * Writes ten times a second with each client until `stop`, unless `mostRunning` writes have not ended. A write that fails is repeated once,
- * without a pause. `retried` and `failed` have a line for each write that failed once or twice, with the time, `during()` and the reasons.
+ * without a pause. `retried` and `failed` have a line for each write that failed once or twice, with the times and the reasons.
  */
-export const startKeptWriters = (access: Access, during: () => string = () => '') => {
+export const startKeptWriters = (access: Access) => {
   const result = { writes: 0, retried: [] as string[], failed: [] as string[] }
   const running = new Set<Promise<void>>()
   const opened = Object.entries(clients).map(([name, open]) => ({ name, ...open(access) }))
@@ -88,13 +88,13 @@ export const startKeptWriters = (access: Access, during: () => string = () => ''
       const start = new Date()
       return patch(`/api/v1/namespaces/default/configmaps/${name}`, body).then(
         () => undefined,
-        ({ message }) => `${start.toISOString().slice(11, 23)} +${Date.now() - start.getTime()} ms: ${message}`,
+        ({ message }) => `${start.toISOString()} +${Date.now() - start.getTime()} ms: ${message}`,
       )
     }
     const first = await attempt()
     if (first === undefined) return
     const second = await attempt()
-    result[second === undefined ? 'retried' : 'failed'].push([name, during(), first, second].filter(Boolean).join(' | '))
+    result[second === undefined ? 'retried' : 'failed'].push([name, first, second].filter(Boolean).join(' | '))
   }
   const timer = setInterval(() => {
     if (running.size >= mostRunning) return
