@@ -32,9 +32,12 @@ interface Arrow {
   line: number
 }
 
+/** The parts of a feature have the names of the folders to whose rank they belong. */
 const folderOf = (file: string): string => {
-  const [first = '', second] = relative(src, file).split('/')
-  return second === undefined ? first.replace(/\.[jt]s$/, '') : first
+  const [first = ''] = relative(src, file)
+    .replace(/^features\/[\w-]+\//, '')
+    .split(/[/.]/)
+  return ['problems', 'settings'].includes(first) ? 'model' : first
 }
 
 const arrows = (): Arrow[] =>

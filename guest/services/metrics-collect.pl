@@ -1,5 +1,5 @@
 #!/usr/bin/perl
-# Written by quorate. Writes the metrics of this machine (src/model/metrics.ts) every ten seconds: its certificates, what the timer of the backups
+# Written by quorate. Writes the metrics of this machine (src/features/metrics/model.ts) every ten seconds: its certificates, what the timer of the backups
 # has recorded, and the state of its balancer. It needs root for them, so another program serves the file. Started by
 # quorate-metrics-collect.service, with
 #   METRICS      the file

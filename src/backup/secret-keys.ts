@@ -1,5 +1,5 @@
 import type { EtcdClient } from '../client/etcd.js'
-import { plain } from '../render/encryption.js'
+import { plain } from '../features/encryption/render.js'
 
 const [first, end] = ['/registry/secrets/', '/registry/secrets0']
 

@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import * as http from 'node:http'
 import * as https from 'node:https'
 import type { Duplex } from 'node:stream'
+import { proxyInEnvironment } from '../client/proxy.js'
 import { trustedAuthorities } from './authorities.js'
 
 export interface Answer {
@@ -18,20 +19,9 @@ interface Request {
   signal: AbortSignal
 }
 
-/**
- * The proxy for an address, or undefined: HTTPS_PROXY, HTTP_PROXY and NO_PROXY in the spellings that curl and Go accept. `fetch` ignores them
- * in Node 20. As in Go, this computer itself is never reached through a proxy.
- */
-export const proxyFor = ({ protocol, hostname }: URL, env: NodeJS.ProcessEnv = process.env): URL | undefined => {
-  const setting = (name: string): string => env[name] || env[name.toLowerCase()] || ''
-  const proxy = setting(protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY')
-  if (proxy === '' || /^(localhost|127\..*|\[::1\])$/.test(hostname)) return undefined
-  const direct = setting('NO_PROXY')
-    .split(/[\s,]+/)
-    .map((name) => name.replace(/^\*?\./, ''))
-  if (direct.some((name) => name === '*' || name === hostname || (name !== '' && hostname.endsWith(`.${name}`)))) return undefined
-  return new URL(proxy.includes('://') ? proxy : `http://${proxy}`)
-}
+/** The proxy for a download; `fetch` uses none in Node 20. As in Go, this computer itself is never reached through a proxy. */
+export const proxyFor = (url: URL, env: NodeJS.ProcessEnv = process.env): URL | undefined =>
+  /^(localhost|127\..*|\[::1\])$/.test(url.hostname) ? undefined : proxyInEnvironment(url, env)
 
 const clientOf = ({ protocol }: URL): typeof http | typeof https => (protocol === 'https:' ? https : http)
 

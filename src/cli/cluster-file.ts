@@ -1,4 +1,4 @@
-import { existsSync, statSync } from 'node:fs'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { isRoomy } from '../config/roomy.js'
 import { problemError } from '../model/problem.js'
@@ -47,12 +47,24 @@ export const ownClusterFile = (given: string | undefined, context: Context, comm
   return file
 }
 
-/** Arguments of commands for several machines. The file can be the last one, or the value of --file. */
+/** Names of machines can have dots, and another file can have the name of a machine. So in doubt, the content decides. */
+const isClusterFile = (word: string, { cwd }: Context): boolean => {
+  if (/\.(ya?ml|json)$|^[^=]*\//i.test(word)) return true
+  try {
+    return statSync(resolve(cwd, word)).isFile() && /apiVersion\W+quorate\.dev\//.test(readFileSync(resolve(cwd, word), 'utf8'))
+  } catch {
+    return false
+  }
+}
+
+/** Arguments of commands for several machines. The file can be one of them, or the value of --file. */
 export const machinesAndFile = ({ args, flags }: Given, context: Context, command: string): { machines: string[]; file: string } => {
-  const last = args.at(-1)
-  const named = last?.endsWith('.yaml') ? last : undefined
-  const machines = named ? args.slice(0, -1) : args
-  if (machines.length === 0)
-    throw problemError('invalid-usage', { command, what: 'machine is missing', remedy: `quorate ${command} --help` })
-  return { machines, file: ownClusterFile(named ?? (flags.file as string | undefined), context, command) }
+  const misuse = (what: string): Error => problemError('invalid-usage', { command, what, remedy: `quorate ${command} --help` })
+  const files = args.filter((word) => isClusterFile(word, context))
+  const machines = args.filter((word) => !files.includes(word))
+  if (machines.length === 0) throw misuse('machine is missing')
+
+  const [file, second] = new Set(typeof flags.file === 'string' ? [...files, flags.file] : files)
+  if (second !== undefined) throw misuse(`${file} and ${second} are two cluster files; name one`)
+  return { machines, file: ownClusterFile(file, context, command) }
 }

@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { mayHoldSecret } from '../config/typed-secrets.js'
 import type { Position } from '../model/problem.js'
 
-/** Reads lines of the user's files for error messages, each file once. Returns undefined for unreadable files and standard input. */
+/** Reads lines of the user's files for error messages, each file once. Undefined for unreadable files, standard input and secrets. */
 export const lineReader = (cwd: string): ((at: Position) => string | undefined) => {
   const files = new Map<string, string[]>()
   return (at) => {
@@ -15,6 +16,6 @@ export const lineReader = (cwd: string): ((at: Position) => string | undefined) 
       }
       files.set(at.file, lines)
     }
-    return lines[at.line - 1]
+    return mayHoldSecret(lines, at.line) ? undefined : lines[at.line - 1]
   }
 }

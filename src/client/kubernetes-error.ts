@@ -19,7 +19,8 @@ export class ApiError extends ProblemError {
 export const isTransient = (error: unknown, ...statuses: number[]): boolean =>
   error instanceof TransportError || (error instanceof ApiError && (error.status >= 500 || [429, ...statuses].includes(error.status)))
 
-const clip = (text: string): string => (text.length > 400 ? `${text.slice(0, 400)}…` : text)
+/** Omits the middle of a long text: the API server names a field, quotes its whole value, and gives the cause last. */
+export const clip = (text: string, most = 600): string => (text.length > most ? `${text.slice(0, most - 200)}…${text.slice(-200)}` : text)
 
 /** Parses the Status object of an error. Responses of proxies and of a starting server are plain text. */
 export const apiErrorOf = (status: number, body: string, endpoint: string, what: string): ApiError => {

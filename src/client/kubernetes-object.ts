@@ -14,6 +14,19 @@ export interface KubernetesObject {
   [field: string]: unknown
 }
 
+export const nameOf = ({ kind, metadata: { name, namespace } }: KubernetesObject): string =>
+  `${kind} ${namespace === undefined ? '' : `${namespace}/`}${name}`
+
+/** Empty for the core group. */
+export const groupOf = ({ apiVersion }: KubernetesObject): string => apiVersion.replace(/\/?[^/]*$/, '')
+
+/** The kind as kubectl takes it, such as `Job` or `Job.batch.volcano.sh`. Only Kubernetes has groups without a dot, and their kinds are unique. */
+export const fullKindOf = (object: KubernetesObject): string =>
+  groupOf(object).includes('.') ? `${object.kind}.${groupOf(object)}` : object.kind
+
+/** Unlike `nameOf`, it differs between two groups that have the same kind. */
+export const keyOf = (object: KubernetesObject): string => nameOf({ ...object, kind: fullKindOf(object) })
+
 /** Whether the condition Ready of a node or pod is true. */
 export const isReady = ({ status }: { status?: { conditions?: { type?: string; status?: string }[] | undefined } | undefined }): boolean =>
   status?.conditions?.some((one) => one.type === 'Ready' && one.status === 'True') === true

@@ -129,18 +129,18 @@ export class KubernetesClient {
   }
 
   /**
-   * Server-side apply as field manager `quorate`. Applying the same object again changes nothing. Takes over fields of other managers
+   * Server-side apply as `manager`, by default `quorate`. Applying the same object again changes nothing. Takes over fields of other managers
    * unless `force` is false.
    */
   async apply(
     object: KubernetesObject,
-    options: CallOptions & { force?: boolean; dryRun?: boolean; ifVersion?: string | undefined } = {},
+    options: CallOptions & { manager?: string; force?: boolean; dryRun?: boolean; ifVersion?: string | undefined } = {},
   ): Promise<KubernetesObject> {
     const path = await this.pathOf(object, options)
     const { managedFields: _, resourceVersion: __, ...metadata } = object.metadata
     return await this.#json(
       'PATCH',
-      `${path}?fieldManager=${fieldManager}&force=${options.force !== false}${options.dryRun ? '&dryRun=All' : ''}`,
+      `${path}?fieldManager=${options.manager ?? fieldManager}&force=${options.force !== false}${options.dryRun ? '&dryRun=All' : ''}`,
       {
         ...options,
         // JSON is valid YAML, and this media type selects server-side apply.

@@ -8,28 +8,34 @@ import type { Dial } from './transport.js'
 const bare = (host: string): string => host.replace(/^\[|\]$/g, '')
 
 /** An entry of NO_PROXY: `*`, a name with its subdomains, an address or a subnet, optionally with a port. */
-const covers = (entry: string, { hostname, port }: URL): boolean => {
+const covers = (entry: string, { protocol, hostname, port }: URL): boolean => {
   const host = bare(hostname)
   const [, subnet = '', bits] = /^(.+)\/(\d+)$/.exec(entry) ?? []
-  if (isIP(subnet) === 4 && isIP(host) === 4) {
+  const family = isIP(host) === 4 ? 'ipv4' : 'ipv6'
+  if (isIP(host) && isIP(subnet) === isIP(host) && Number(bits) <= (family === 'ipv4' ? 32 : 128)) {
     const list = new BlockList()
-    list.addSubnet(subnet, Number(bits))
-    return list.check(host)
+    list.addSubnet(subnet, Number(bits), family)
+    return list.check(host, family)
   }
-  const name = bare(entry.replace(new RegExp(`:${port || 443}$`), '').replace(/^\*?\./, ''))
+  const name = bare(entry.replace(new RegExp(`:${port || (protocol === 'https:' ? 443 : 80)}$`), '').replace(/^\*?\./, ''))
   return entry === '*' || host === name || host.endsWith(`.${name}`)
 }
 
-/** The proxy for an https:// address, from HTTPS_PROXY and NO_PROXY as curl reads them. */
-export const proxyFor = (url: URL, env: NodeJS.ProcessEnv): URL | undefined => {
-  const proxy = env.https_proxy || env.HTTPS_PROXY
+/** The proxy that HTTPS_PROXY or HTTP_PROXY names for an address, unless NO_PROXY covers it. As in curl, the lower-case variables win. */
+export const proxyInEnvironment = (url: URL, env: NodeJS.ProcessEnv): URL | undefined => {
+  const variable = url.protocol === 'https:' ? 'HTTPS_PROXY' : 'HTTP_PROXY'
+  const proxy = env[variable.toLowerCase()] || env[variable]
   const exceptions = (env.no_proxy || env.NO_PROXY || '').toLowerCase().split(/[\s,]+/)
-  if (!proxy || url.protocol !== 'https:' || exceptions.some((entry) => entry !== '' && covers(entry, url))) return undefined
+  if (!proxy || exceptions.some((entry) => entry !== '' && covers(entry, url))) return undefined
   const address = proxy.includes('://') ? proxy : `http://${proxy}`
   // The value can contain a password, so it is not shown.
-  if (!/^https?:/.test(address) || !URL.canParse(address)) throw new Error('HTTPS_PROXY is no http:// or https:// address')
+  if (!/^https?:/i.test(address) || !URL.canParse(address)) throw new Error(`${variable} is no http:// or https:// address`)
   return new URL(address)
 }
+
+/** The proxy for `dialThrough`. Proxies commonly allow CONNECT only for TLS, so an http:// address has none. */
+export const proxyFor = (url: URL, env: NodeJS.ProcessEnv): URL | undefined =>
+  url.protocol === 'https:' ? proxyInEnvironment(url, env) : undefined
 
 /** Connects through a proxy with CONNECT (RFC 9110, section 9.3.6). `authorities` may sign the certificate of an https:// proxy. */
 export const dialThrough =

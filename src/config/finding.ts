@@ -9,7 +9,7 @@ export interface Finding {
   path: FieldPath
   /** Point to the name of the field, not to its value. */
   atKey?: boolean
-  /** The correct name of a misspelt field. */
+  /** The correct name of a misspelt field. Neither it nor its fields are reported as missing. */
   meant?: FieldPath
 }
 

@@ -36,6 +36,7 @@ const fixedPlugin = ({ network: { plugin: was } }: Cluster, { network: { plugin:
 const placeOfEtcd = (cluster: Cluster): string => {
   const { external } = cluster.etcd
   if (external) return `the external etcd cluster ${external.endpoints.join(', ')}${external.prefix ? ` under ${external.prefix}` : ''}`
+  if (cluster.machines.some(({ etcdService }) => etcdService)) return 'etcd on control planes and separate machines'
   return topologyOf(cluster) === 'stacked' ? 'etcd on the control planes' : 'etcd on separate machines'
 }
 

@@ -13,6 +13,7 @@ import { withAbsolutePaths } from './local-files.js'
 import { leftoverIn } from './pasted-text.js'
 import { inOrder, locator, positionAt } from './positions.js'
 import { readShape } from './shape.js'
+import { mayHoldSecret } from './typed-secrets.js'
 import type { Wire } from './v1alpha1.js'
 import { validate } from './validate.js'
 
@@ -42,13 +43,19 @@ const syntaxFault = (error: YAMLError, doc: Document): { reason: string; offset:
 }
 
 /** Most syntax errors are consequences of the first one, so only the first is reported. Duplicate keys are independent of it. */
-const syntaxProblems = (doc: Document, at: (offset: number) => Position): Problem[] => {
+const syntaxProblems = (doc: Document, text: string, at: (offset: number) => Position): Problem[] => {
   const unreadable = doc.errors.find((error) => syntaxProblem(error) === 'invalid-yaml')
   return doc.errors
     .filter((error) => error === unreadable || syntaxProblem(error) !== 'invalid-yaml')
     .map((error) => {
       const { reason, offset } = syntaxFault(error, doc)
-      return problem(syntaxProblem(error), { reason }, { at: at(offset) })
+      // The parser quotes what it did not expect.
+      const isSecret = reason === error.message && mayHoldSecret(text.split('\n'), at(offset).line)
+      return problem(
+        syntaxProblem(error),
+        { reason: isSecret ? error.code.toLowerCase().replaceAll('_', ' ') : reason },
+        { at: at(offset) },
+      )
     })
 }
 
@@ -84,16 +91,18 @@ export const loadLocated = (text: string, file: string, find: FindHost = inDns):
 const loadText = (text: string, file: string, asHost: boolean, known: KnownHosts): Loaded => {
   const lines = new LineCounter()
   const at = (offset: number) => positionAt(lines, file, offset)
-  const doc = parseDocument(text, { lineCounter: lines, prettyErrors: false, uniqueKeys: true, version: '1.2' })
+  const doc = parseDocument(text, { lineCounter: lines, prettyErrors: false, logLevel: 'error', uniqueKeys: true, version: '1.2' })
   const leftover = leftoverIn(text)
   if (leftover) return { problems: [problem('pasted-text', { found: leftover.found, fix: leftover.fix }, { at: at(leftover.offset) })] }
-  if (doc.errors.length > 0) return { problems: syntaxProblems(doc, at) }
+  if (doc.errors.length > 0) return { problems: syntaxProblems(doc, text, at) }
   if (doc.contents === null) return { problems: [problem('empty-cluster-file', { file }, { at: at(0) })] }
   let content: unknown
   try {
     content = doc.toJS({ maxAliasCount: 100 })
   } catch (error) {
-    return { problems: [problem('invalid-yaml', { reason: (error as Error).message }, { at: at(0) })] }
+    // The message ends with the name of an alias, which can be a password that begins with *.
+    const [reason = '', alias] = (error as Error).message.split(': ')
+    return { problems: [problem('invalid-yaml', { reason }, { at: at(alias ? text.indexOf(`*${alias}`) : 0) })] }
   }
   const locate = locator(doc, lines, file)
   const present = withPresentValues(asMeant(content, doc))

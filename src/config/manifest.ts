@@ -1,4 +1,5 @@
-import { type Document, parseAllDocuments, type ScalarTag, visit } from 'yaml'
+import { type Document, type ScalarTag, visit } from 'yaml'
+import { looseDocuments } from './loose-yaml.js'
 
 /** A Kubernetes object in a manifest, with the fields that all kinds have. */
 export interface ManifestObject {
@@ -58,19 +59,30 @@ const withoutLists = (value: unknown): unknown[] => {
   return String(kind).endsWith('List') && (Array.isArray(items) || items === null) ? (items ?? []).flatMap(withoutLists) : [value]
 }
 
-/** Parses the objects in a manifest as kubectl does, including those in lists. Throws an Error with the line or the number of the invalid document. */
-export const manifestObjects = (text: string): ManifestObject[] => {
-  const documents = parseAllDocuments(text, { schema: 'failsafe', customTags: kubectlScalars, merge: true, uniqueKeys: false })
-  const objects = [...documents].flatMap((document, i) => {
-    const [error] = document.errors
-    if (error) throw new Error(error.message.split('\n')[0])
+/** The items of each document. */
+const itemsIn = (text: string): unknown[][] =>
+  looseDocuments(text, { customTags: kubectlScalars, merge: true }).map((document) => {
     mergeInOrder(document)
     const value: unknown = document.toJS({ maxAliasCount: 10_000 })
-    if (value === null) return []
-    const items = withoutLists(value)
-    if (!items.every(isObject)) throw new Error(`document ${i + 1} has no apiVersion, kind or metadata.name`)
-    return items as ManifestObject[]
+    return value === null ? [] : withoutLists(value)
   })
-  if (objects.length === 0) throw new Error('it contains no object')
+
+/** Parses the objects in a manifest as kubectl does, including those in lists. Throws an Error with the line or the number of the invalid document. */
+export const manifestObjects = (text: string, { mayBeEmpty = false } = {}): ManifestObject[] => {
+  const objects = itemsIn(text).flatMap((items, i) => {
+    if (!items.every(isObject)) throw new Error(`document ${i + 1} has no apiVersion, kind or metadata.name`)
+    return items
+  })
+  if (objects.length === 0 && !mayBeEmpty) throw new Error('it contains no object')
   return objects
 }
+
+/** All objects of an add-on can be commented out. A file without any text is more likely the output of a command that has failed. */
+export const addonObjects = (text: string): ManifestObject[] => manifestObjects(text, { mayBeEmpty: text.trim() !== '' })
+
+/** The objects of a rendered chart that have a name. Those of kinds without a namespace get one too, which the client ignores. */
+export const chartObjects = (text: string, namespace: string): ManifestObject[] =>
+  itemsIn(text)
+    .flat()
+    .filter(isObject)
+    .map((object) => ({ ...object, metadata: { ...object.metadata, namespace: object.metadata.namespace || namespace } }))

@@ -1,6 +1,7 @@
 import { type Document, isMap, isNode, isPair, isScalar, type LineCounter, type Node } from 'yaml'
 import type { Position, Problem } from '../model/problem.js'
 import { type FieldPath, type Finding, pathText } from './finding.js'
+import { withoutSecrets } from './typed-secrets.js'
 
 const startOf = (node: unknown): number | undefined => (isNode(node) && node.range ? node.range[0] : undefined)
 
@@ -27,13 +28,11 @@ export const positionAt = (lines: LineCounter, file: string, offset: number, pat
   return { file, line: Math.max(line, 1), column: Math.max(col, 1), ...(path ? { path } : {}) }
 }
 
-/** Adds the position in the file to findings. */
+/** Adds the position in the file to findings, and hides the secrets that they quote. */
 export const locator =
   (doc: Document, lines: LineCounter, file: string) =>
-  ({ problem, path, atKey }: Finding): Problem => ({
-    ...problem,
-    at: positionAt(lines, file, offsetOf(doc, path, atKey ?? false), pathText(path)),
-  })
+  ({ problem, path, atKey }: Finding): Problem =>
+    withoutSecrets({ ...problem, at: positionAt(lines, file, offsetOf(doc, path, atKey ?? false), pathText(path)) })
 
 /** Problems in the order of the file. */
 export const inOrder = (problems: readonly Problem[]): Problem[] =>

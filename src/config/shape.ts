@@ -1,10 +1,11 @@
 import { z } from 'zod'
 import { nearestWord } from '../base/nearest-word.js'
 import { type ProblemName, problemCodes } from '../model/problem-codes.js'
-import { fieldTable } from './fields.js'
+import { fieldTable, plainPath, rowAround, secretType, tablePath } from './fields.js'
 import { type FieldPath, type Finding, pathText, wrong } from './finding.js'
+import { adviceFor, fieldCalled, isSameWord } from './foreign-words.js'
 import { type Wire, wireSchema } from './v1alpha1.js'
-import { schemaAt, unionAt, variantFor } from './walk.js'
+import { isMapping, schemaAt, unionAt, variantFor } from './walk.js'
 
 type Issue = z.core.$ZodIssue
 
@@ -39,42 +40,78 @@ const fieldsAt = (path: FieldPath, root: unknown): string[] => {
   return schema instanceof z.ZodObject ? Object.keys(schema.shape) : []
 }
 
-/** `spec.machines[2].address` in the notation of the field table: `spec.machines[].address`. */
-const generic = (path: FieldPath): string => pathText(path).replace(/\[\d+\]/g, '[]')
+/** The argument of `config explain` for a field. */
+const generic = (path: FieldPath): string => plainPath(rowAround(path)?.path)
 
 /** Description of a field, as a hint for its value. */
-const aboutOf = (path: FieldPath): string => {
-  const name = generic(path)
-  const row = fieldTable().find((one) => one.path === name) ?? fieldTable().find((one) => `${one.path}[]` === name)
-  return row?.about ?? (name ? `quorate config explain ${name}` : 'quorate init writes a file to start from')
-}
+const aboutOf = (path: FieldPath): string => rowAround(path)?.about ?? 'quorate init writes a file to start from'
 
 const missing = (path: FieldPath, field: string): Finding => ({
   ...wrong('missing-field', path, { field, about: aboutOf(path) }),
   atKey: true,
 })
 
+/** The only field that has this name. */
+const fieldNamed = (name: string): string | undefined => {
+  const rows = fieldTable().filter(({ path }) => isSameWord(path.replace(/.*\./, ''), name))
+  return rows.length === 1 ? rows[0]?.path : undefined
+}
+
+/** A name can be that of another tool, misspelt, or in the wrong place. `used` are all names in the mapping at `path`. */
+const unknownField = (path: FieldPath, key: string, known: readonly string[], used: readonly string[]): Finding => {
+  const unknown = (hint: string, explained: string, meant?: FieldPath): Finding => {
+    const data = { field: pathText([...path, key]), hint, see: `quorate config explain ${explained}`.trim() }
+    return { ...wrong('unknown-field', [...path, key], data), atKey: true, ...(meant ? { meant } : {}) }
+  }
+  const free = known.filter((name) => !used.includes(name))
+  const foreign = free.some((name) => isSameWord(name, key)) ? undefined : fieldCalled(key, tablePath(path))
+  // A machine repeats some fields of spec, such as ssh.user.
+  const isForeign = (name: string): boolean => [foreign, foreign?.replace('spec', 'spec.machines[]')].includes(tablePath([...path, name]))
+  const near = foreign ? free.find(isForeign) : nearestWord(key, free)
+  if (near) return unknown(`did you mean ${near}?`, generic(path), [...path, near])
+
+  const elsewhere = foreign ?? (path.length < 3 ? fieldNamed(key) : undefined)
+  if (!elsewhere) return unknown(`fields here: ${known.join(', ')}`, generic(path))
+  return unknown(`use ${elsewhere}`, plainPath(elsewhere), free.length === known.length ? path : [...path, key])
+}
+
+const wrongType = (path: FieldPath, expected: string, found: string, advice?: string): Finding => {
+  const about = aboutOf(path)
+  return wrong('wrong-type', path, {
+    field: pathText(path) || 'the file',
+    expected,
+    found,
+    about,
+    hint: advice ?? `write ${expected}: ${about}`,
+  })
+}
+
+/** Whatever stands in place of a secret can be the secret, also the names in a mapping. */
+const wrongSecret = (path: FieldPath, root: unknown): Finding => {
+  const value = valueAt(root, path)
+  if (value === undefined) return missing(path, pathText(path))
+  const found = isMapping(value) ? 'another mapping' : typeof value === 'object' ? nameOf(value) : 'a text'
+  return wrongType(
+    path,
+    secretType,
+    found,
+    'put the secret in an environment variable or a file, and name that: the cluster file is recorded',
+  )
+}
+
 const findingsOf = (issue: Issue, root: unknown, above: FieldPath = []): Finding[] => {
   const path: FieldPath = [...above, ...(issue.path as (string | number)[])]
   const field = pathText(path) || 'the file'
   const value = valueAt(root, path)
+  const secret = [path.slice(0, -1), path].find((place) => rowAround(place)?.type === secretType)
+  if (secret && issue.code !== 'invalid_key') return [wrongSecret(secret, root)]
+  const advice = adviceFor(generic(path), value)
   switch (issue.code) {
     case 'unrecognized_keys': {
-      const known = fieldsAt(path, root)
-      const used = typeof value === 'object' && value !== null ? Object.keys(value) : []
-      return issue.keys.map((key) => {
-        const near = nearestWord(
-          key,
-          known.filter((name) => !used.includes(name)),
-        )
-        const hint = near ? `did you mean ${near}?` : `fields here: ${known.join(', ')}`
-        const see = `quorate config explain ${generic(path)}`.trim()
-        return {
-          ...wrong('unknown-field', [...path, key], { field: pathText([...path, key]), hint, see }),
-          atKey: true,
-          ...(near ? { meant: [...path, near] } : {}),
-        }
-      })
+      const [known, mapping] = [fieldsAt(path, root), isMapping(value) ? value : {}]
+      // Between braces, YAML reads what follows a comma in a password as a name without a value.
+      const isRestOfPassword = (key: string): boolean => key !== 'password' && mapping[key] === null && typeof mapping.password === 'string'
+      return issue.keys.filter((key) => !isRestOfPassword(key)).map((key) => unknownField(path, key, known, Object.keys(mapping)))
     }
     case 'invalid_union': {
       const options = unionAt(wireSchema, root, path)
@@ -82,16 +119,12 @@ const findingsOf = (issue: Issue, root: unknown, above: FieldPath = []): Finding
       const branch = issue.errors[meant ? options.indexOf(meant) : 0] ?? []
       return branch.flatMap((one) => findingsOf(one, root, path))
     }
-    case 'invalid_type':
+    case 'invalid_type': {
       if (value === undefined) return [missing(path, field)]
-      return [
-        wrong('wrong-type', path, {
-          field,
-          expected: typeWords[issue.expected] ?? issue.expected,
-          found: nameOf(value),
-          about: aboutOf(path),
-        }),
-      ]
+      // A text in place of a mapping can be a login.
+      const found = typeof value === 'string' && typeWords[issue.expected] === 'a mapping' ? 'a text' : nameOf(value)
+      return [wrongType(path, typeWords[issue.expected] ?? issue.expected, found, advice)]
+    }
     case 'invalid_value': {
       if (value === undefined) return [missing(path, field)]
       const values = issue.values.map(String)
@@ -101,7 +134,7 @@ const findingsOf = (issue: Issue, root: unknown, above: FieldPath = []): Finding
           field,
           found: nameOf(value),
           values: values.join(', '),
-          hint: near === undefined ? `write one of them: ${aboutOf(path)}` : `write ${near}`,
+          hint: near === undefined ? (advice ?? `write one of them: ${aboutOf(path)}`) : `write ${near}`,
         }),
       ]
     }
@@ -150,7 +183,8 @@ const withoutRenamed = (findings: Finding[]): Finding[] => {
     return { ...one, problem: { ...one.problem, data }, meant: lacking.path }
   })
   const meant = new Set(paired.flatMap((one) => (one.meant ? [pathText(one.meant)] : [])))
-  return paired.filter((one) => one.problem.code !== problemCodes['missing-field'] || !meant.has(pathText(one.path)))
+  const isExplained = (path: FieldPath): boolean => meant.has(pathText(path)) || meant.has(pathText(path.slice(0, -1)))
+  return paired.filter(({ problem, path }) => problem.code !== problemCodes['missing-field'] || !isExplained(path))
 }
 
 /** Validates the content of a file against the schema. Returns all errors, in the order of the schema. */

@@ -26,12 +26,13 @@ export const lostWith = (cluster: Cluster, gone: readonly MachineSpec[]): string
   const members = cluster.etcd.external ? [] : etcdMachines(cluster)
   const what: string[] = []
   if (members.length > 0 && left(members) < quorumOf(members.length)) {
-    what.push(`the majority of etcd: ${left(members)} of ${members.length} members are left, ${quorumOf(members.length)} are needed`)
+    const count = `${left(members)} of ${members.length} members left, ${quorumOf(members.length)} needed`
+    what.push(`the majority of etcd: ${members.length === 1 ? 'its only member' : count}`)
   }
   if (!cluster.hosted && left(controlPlanes(cluster)) === 0) what.push('every API server')
   const [all, remaining] = [balancers(cluster).length, left(balancers(cluster))]
   if (hasVirtualIp(cluster) && remaining < neededBalancers(cluster, all)) {
-    const lost = remaining === 0 ? 'every balancer' : `the majority of the balancers (${remaining} of ${all} are left)`
+    const lost = remaining === 0 ? 'every balancer' : `the majority of the balancers (${remaining} of ${all} left)`
     what.push(`${lost}, so the API cannot be reached`)
   }
   if (left(workers(cluster).length > 0 ? workers(cluster) : nodes(cluster)) === 0) what.push('every node that runs pods')

@@ -64,7 +64,7 @@ const network = z
       ])
       .meta({
         description:
-          'How pods of different nodes reach each other: routed = static routes between machines of one subnet; none = you install one.',
+          'How pods of different nodes reach each other: routed = static routes between machines of one subnet; none = you install one, for example with spec.addons.charts as in examples/calico.yaml.',
         default: defaults.plugin,
       })
       .optional(),
@@ -149,10 +149,16 @@ const spec = z
           .optional(),
         ...sections.endpoint,
       })
-      .meta({ description: 'Address of the API for all clients.' }),
+      .meta({
+        description:
+          "Address of the API for all clients: a free address as the virtual IP, that of your own load balancer with balancer: external, or a control plane's with balancer: node-local.",
+      }),
     balancer: z
       .enum(balancerKinds)
-      .meta({ description: 'Load balancer in front of the API servers.', default: defaults.balancer })
+      .meta({
+        description: 'Load balancer in front of the API servers; external = your own, such as kube-vip; node-local = no virtual IP.',
+        default: defaults.balancer,
+      })
       .optional(),
     timing: z
       .enum(timingNames as readonly [TimingName, ...TimingName[]])

@@ -1,5 +1,7 @@
+import { addonCharts, addonManifests, policiesNeedRouted } from '../features/addons/config.js'
+import { endpointIsFree, hostedMembers, hostedNetwork, hostedService, hostIsAvailable, nodePorts } from '../features/hosted/config.js'
+import { metricsPossible } from '../features/metrics/config.js'
 import type { Finding } from './finding.js'
-import { addonCharts, addonManifests, policiesNeedRouted } from './rules/addons.js'
 import { machineAddresses, uniqueAddresses } from './rules/addresses.js'
 import { balancerAddresses, balancerHasUse, oddBalancers, someBalancer } from './rules/balancers.js'
 import { kubeletSettings, kubeProxySettings } from './rules/components.js'
@@ -19,14 +21,15 @@ import {
 import { endpointHasAddress, endpointName, extraNames } from './rules/endpoint-names.js'
 import { etcdFlags } from './rules/etcd-settings.js'
 import { etcdEndpoints, etcdPrefix } from './rules/external-etcd.js'
+import { featureGates } from './rules/feature-gates.js'
 import { backupCredentials, backupPossible, etcdFiles, networkManifest, settingFiles, sshFiles } from './rules/files.js'
-import { endpointIsFree, hostedMembers, hostedNetwork, hostedService, hostIsAvailable, nodePorts } from './rules/hosted.js'
 import { keptParts } from './rules/keep.js'
 import { labGateway } from './rules/lab.js'
 import { labelsAndTaints, placeForMetallb } from './rules/labels.js'
 import { etcdNotMixed, oddMembers, oneEtcd, redundancy, rolesOnce, someControlPlane, someEtcd, stackedComplete } from './rules/members.js'
-import { metricsPossible } from './rules/metrics.js'
 import { clusterName, machineNames, uniqueNames, zoneNames } from './rules/names.js'
+import { oidcFlags } from './rules/oidc.js'
+import { addressForEachPod, partForEachNode } from './rules/pod-addresses.js'
 import { addressPools, dnsReplicas } from './rules/pools.js'
 import type { Rule, Subject } from './rules/rule.js'
 import { hardenedProfile } from './rules/security.js'
@@ -39,6 +42,7 @@ const rules: readonly Rule[] = [
   ...[clusterName, machineNames, zoneNames, uniqueNames],
   ...[machineAddresses, uniqueAddresses],
   ...[subnetTexts, disjointSubnets, podBlocks, serviceSubnetSize, dnsDomain],
+  ...[partForEachNode, addressForEachPod],
   ...[zoneSubnetTexts, machinesInZoneSubnets, partsCrossRouters],
   ...[
     endpointAddress,
@@ -52,7 +56,7 @@ const rules: readonly Rule[] = [
   ],
   ...[endpointName, extraNames, endpointHasAddress],
   ...[someControlPlane, someEtcd, oneEtcd, oddMembers, stackedComplete, etcdNotMixed, redundancy, rolesOnce],
-  ...[etcdFlags, controlPlaneFiles, controlPlanePatches, anonymousHealthChecks],
+  ...[etcdFlags, controlPlaneFiles, controlPlanePatches, anonymousHealthChecks, oidcFlags, featureGates],
   ...[someBalancer, oddBalancers, balancerAddresses, balancerHasUse],
   ...[kubeletSettings, kubeProxySettings, dnsSettings, labelsAndTaints, placeForMetallb],
   ...[zonesComplete, severalZones, kindsSpread, membersSpread, balancersSpread],

@@ -2,8 +2,8 @@ import { realClock } from '../base/clock.js'
 import { until } from '../base/until.js'
 import { problemError } from '../model/problem.js'
 import { type ApiAccess, askApiServer } from './access.js'
-import type { Node, Taint } from './cordon.js'
-import { claimsOf, isLeaving, isMovable, type Pod, podName, podsOn, tolerates } from './pods.js'
+import { type Node, readNode, type Taint } from './cordon.js'
+import { claimsOf, isLeaving, isMovable, isStandalone, type Pod, podName, podsOn, tolerates } from './pods.js'
 import { changeTaint } from './taints.js'
 import { attachedVolumes, pinnedVolumes } from './volumes.js'
 
@@ -22,6 +22,8 @@ export interface Released {
   volumes: string[]
   /** Released pods that cannot start elsewhere, because their volume is on this machine. */
   waiting: string[]
+  /** Released pods that tolerate the taints of the node, so that the scheduler can place them there again. Absent if there are none. */
+  returning?: string[]
 }
 
 /** The garbage collector of pods runs every 20 s, and a storage driver may need minutes. */
@@ -56,5 +58,12 @@ export const releaseNode = async (access: ApiAccess, node: string): Promise<Rele
   }
   await until({ everyMs: 1000, withinMs: Number.POSITIVE_INFINITY, signal: access.signal, clock }, isReleased, () => true)
   const waiting = before.pods.filter((pod) => claimsOf(pod).some((claim) => local.includes(claim)))
-  return { pods: before.pods.map(podName), volumes: before.volumes, waiting: waiting.map(podName) }
+  const taints = (await readNode(access, node)).spec?.taints?.filter(({ effect }) => effect !== 'PreferNoSchedule') ?? []
+  const returning = before.pods.filter((pod) => !isStandalone(pod) && taints.every((taint) => tolerates(pod, taint))).map(podName)
+  return {
+    pods: before.pods.map(podName),
+    volumes: before.volumes,
+    waiting: waiting.map(podName),
+    ...(returning.length > 0 ? { returning } : {}),
+  }
 }

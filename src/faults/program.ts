@@ -1,6 +1,6 @@
+import { hostedNamespace } from '../features/hosted/render/names.js'
 import { type Cluster, type MachineSpec, topologyOf } from '../model/cluster.js'
 import type { StartedBy } from '../model/observation.js'
-import { hostedNamespace } from '../render/hosted-names.js'
 import { proxyOf } from './what-is-lost.js'
 
 /** The program that a fault affects, as parameters of guest/faults/program.sh. */

@@ -1,4 +1,8 @@
-import { addonCodes } from './codes/addons.js'
+import { addonCodes } from '../features/addons/problems.js'
+import { encryptionCodes } from '../features/encryption/problems.js'
+import { hardeningCodes } from '../features/hardening/problems.js'
+import { monitoringCodes } from '../features/metrics/problems.js'
+import { takeoverCodes } from '../features/takeover/problems.js'
 import { adoptCodes } from './codes/adopt.js'
 import { backupCodes } from './codes/backup.js'
 import { bundleCodes } from './codes/bundle.js'
@@ -20,15 +24,11 @@ import { endpointNameCodes } from './codes/endpoint-names.js'
 import { evictionCodes } from './codes/eviction.js'
 import { fenceCodes } from './codes/fence.js'
 import { guardCodes } from './codes/guards.js'
-import { handOverCodes } from './codes/hand-over.js'
-import { hardeningCodes } from './codes/hardening.js'
 import { historyCodes } from './codes/history.js'
 import { hostCodes } from './codes/hosts.js'
 import { imageCodes } from './codes/image.js'
 import { labCodes } from './codes/lab.js'
 import { machineCodes } from './codes/machine.js'
-import { metricsEndpointCodes } from './codes/metrics-endpoints.js'
-import { monitoringCodes } from './codes/monitoring.js'
 import { nodeCodes } from './codes/nodes.js'
 import { observedBackupCodes } from './codes/observed-backups.js'
 import { otherSoftwareCodes } from './codes/other-software.js'
@@ -41,7 +41,6 @@ import { serverCodes } from './codes/server.js'
 import { snapshotCodes } from './codes/snapshot.js'
 import { stepCodes } from './codes/steps.js'
 import { takeBackCodes } from './codes/take-back.js'
-import { takeoverCodes } from './codes/takeover.js'
 import { unpinnedCodes } from './codes/unpinned.js'
 import { upgradeCodes } from './codes/upgrade.js'
 import type { CodeEntry, Problem } from './problem.js'
@@ -69,7 +68,6 @@ const entries: Record<ProblemName, CodeEntry> = {
   ...upgradeCodes,
   ...rotationCodes,
   ...hardeningCodes,
-  ...handOverCodes,
   ...checkCodes,
   ...majorityCheckCodes,
   ...endpointNameCodes,
@@ -87,7 +85,6 @@ const entries: Record<ProblemName, CodeEntry> = {
   ...functionCheckCodes,
   ...evictionCodes,
   ...fenceCodes,
-  ...metricsEndpointCodes,
   ...takeBackCodes,
   ...takeoverCodes,
   ...controlPlaneSettingCodes,
@@ -95,6 +92,7 @@ const entries: Record<ProblemName, CodeEntry> = {
   ...addonCodes,
   ...adoptCodes,
   ...guardCodes,
+  ...encryptionCodes,
 }
 
 /** Every problem that quorate can report, by code, with its name. */

@@ -1,6 +1,6 @@
 /**
  * All problems by name, with the code that users see. Source code uses the name; the terminal, JSON and reports show the code. Codes never
- * change and are never reused. The texts are in model/codes/ and are loaded only when a problem is shown.
+ * change and are never reused. The texts are in model/codes/ and features/, and are loaded only when a problem is shown.
  */
 export const problemCodes = {
   // Q1: the cluster file

@@ -2,12 +2,20 @@ import { mapFewAtOnce } from '../base/few-at-once.js'
 import type { CallOptions } from '../client/http.js'
 import { ApiError, type KubernetesClient, type KubernetesObject } from '../client/kubernetes.js'
 import { jsonOf } from '../client/kubernetes-error.js'
+import { nameOf } from '../client/kubernetes-object.js'
 import { TransportError } from '../client/transport.js'
+import { builtInObjects } from '../features/addons/render/built-in.js'
 import type { Cluster } from '../model/cluster.js'
-import { builtInObjects } from '../render/addons/built-in.js'
 import { clusterObjects } from '../render/addons.js'
 import { probePodSpec } from '../render/probe.js'
 import { refusalOf } from './restrictions.js'
+
+/** Among many requests to a busy server, one is often late. It is sent once more, with twice the time. */
+const patiently = <Options extends CallOptions, T>(call: Options, request: (options: Options) => Promise<T>): Promise<T> =>
+  request(call).catch((error: unknown) => {
+    if (!(error instanceof TransportError && error.timedOut && call.deadlineMs)) throw error
+    return request({ ...call, deadlineMs: 2 * call.deadlineMs })
+  })
 
 /** Longer than the default timeout of a webhook, whose failure the API server may then ignore. */
 const admissionMs = 12_000
@@ -61,7 +69,7 @@ export const missingPermissions = async (client: KubernetesClient, call: CallOpt
   const answers = await mapFewAtOnce(permissions, 2, async ([user, resourceAttributes]) => {
     const body = { apiVersion: 'authorization.k8s.io/v1', kind: 'SubjectAccessReview', spec: { user, resourceAttributes } }
     const path = '/apis/authorization.k8s.io/v1/subjectaccessreviews'
-    const answer = await client.raw('POST', path, { ...call, body, repeatable: true })
+    const answer = await patiently(call, (options) => client.raw('POST', path, { ...options, body, repeatable: true }))
     const { status } = jsonOf<{ status?: { allowed?: boolean } }>(answer, client.endpoint, `POST ${path}`)
     const subresource = 'subresource' in resourceAttributes ? `/${resourceAttributes.subresource}` : ''
     return status?.allowed ? [] : [`${user} may not ${resourceAttributes.verb} ${resourceAttributes.resource}${subresource}`]
@@ -69,17 +77,25 @@ export const missingPermissions = async (client: KubernetesClient, call: CallOpt
   return answers.flat()
 }
 
-/** The objects of quorate that do not exist, as `Kind namespace/name`. */
-export const deletedObjects = async (client: KubernetesClient, cluster: Cluster, call: CallOptions): Promise<string[]> => {
-  const answers = await mapFewAtOnce([...clusterObjects(cluster), ...builtInObjects(cluster)], 4, async (object) => {
+/** Those of these objects that do not exist, as `Kind namespace/name`. */
+export const missingObjects = async (
+  client: KubernetesClient,
+  objects: readonly KubernetesObject[],
+  call: CallOptions = {},
+): Promise<string[]> => {
+  const headers = { accept: 'application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1,application/json' }
+  const answers = await mapFewAtOnce(objects, 4, async (object) => {
     try {
-      await client.get(await client.pathOf(object, call), call)
+      await patiently({ ...call, headers }, async (options) => client.get(await client.pathOf(object, options), options))
       return []
     } catch (error) {
       if (!(error instanceof ApiError && error.status === 404)) throw error
-      const { name, namespace } = object.metadata
-      return [`${object.kind} ${namespace ? `${namespace}/` : ''}${name}`]
+      return [nameOf(object)]
     }
   })
   return answers.flat()
 }
+
+/** The objects of quorate that do not exist. */
+export const deletedObjects = (client: KubernetesClient, cluster: Cluster, call: CallOptions): Promise<string[]> =>
+  missingObjects(client, [...clusterObjects(cluster), ...builtInObjects(cluster)], call)

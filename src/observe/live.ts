@@ -1,5 +1,5 @@
+import type { HostedFacts } from '../features/hosted/observe.js'
 import type { NameFacts } from './endpoint-name.js'
-import type { HostedFacts } from './hosted.js'
 
 /** Facts that claims need in addition to `Observed`: observations from inside the cluster. Absent = not requested, or no response. */
 export interface Live {

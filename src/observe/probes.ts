@@ -87,12 +87,17 @@ const mostAtOnce = 48
 
 /**
  * Tests the connections of the ready probe pods on the machines of the cluster, in parallel and through the API server. Omits pods that are
- * not ready; another claim reports them.
+ * not ready; another claim reports them. With `only`, tests that pod instead, which runs the same program.
  */
-export const askProbes = async (client: KubernetesClient, cluster: Cluster, options: CallOptions): Promise<ProbeAnswer[]> => {
+export const askProbes = async (
+  client: KubernetesClient,
+  cluster: Cluster,
+  options: CallOptions,
+  only?: PodFacts,
+): Promise<ProbeAnswer[]> => {
   const list = await client.list(`/api/v1/namespaces/${probeNamespace}/pods`, options)
   const all = list.items.map(podFactsOf).filter(isProbe)
-  const pods = all.filter((pod) => pod.ready && pod.ip && cluster.machines.some(({ name }) => name === pod.node))
+  const pods = (only ? [only] : all).filter((pod) => pod.ready && pod.ip && cluster.machines.some(({ name }) => name === pod.node))
   pods.sort((a, b) => (a.node ?? '').localeCompare(b.node ?? ''))
   // The Service also leads to the pods of other nodes.
   const names = new Set(all.map((pod) => pod.name))

@@ -1,7 +1,7 @@
+import type { HostedSecrets } from '../features/hosted/render/names.js'
 import type { Cluster, FlaggedComponent, MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { partOf } from '../render/control-plane-parts.js'
-import type { HostedSecrets } from '../render/hosted-names.js'
 import { components, type KeyStore, type PartFile, programOfComponent } from '../render/part.js'
 import { type ReadPartFile, renderPartFiles } from '../render/part-files.js'
 import { NotIssued } from './leaves.js'

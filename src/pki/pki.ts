@@ -1,8 +1,10 @@
 import { X509Certificate } from 'node:crypto'
+import { sharedKeyFiles } from '../features/encryption/pki.js'
+import { hostedSecrets } from '../features/hosted/pki.js'
+import type { HostedSecrets } from '../features/hosted/render/names.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { problemError } from '../model/problem.js'
-import type { HostedSecrets } from '../render/hosted-names.js'
 import {
   type Authorities,
   authoritiesExist,
@@ -12,10 +14,8 @@ import {
   readAuthorities,
   trustedBy,
 } from './authorities.js'
-import { sharedKeyFiles } from './encryption.js'
 import { type Expiry, listExpiry } from './expiry.js'
 import { filesFor } from './files.js'
-import { hostedSecrets } from './hosted.js'
 import { renderKubeconfig } from './kubeconfig.js'
 import { type Leaves, NotIssued, openLeaves } from './leaves.js'
 import { partFilesFor, withPartFiles } from './part-files.js'

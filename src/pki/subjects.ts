@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
+import { hostedApiNames } from '../features/hosted/render/names.js'
 import { type Cluster, controlPlanes, endpointNames, entryAddresses, hasEtcdPod, type MachineSpec, topologyOf } from '../model/cluster.js'
 import { apiEndpoints } from '../render/endpoint.js'
-import { hostedApiNames } from '../render/hosted-names.js'
 import { kubernetesServiceIp } from '../render/subnet.js'
 import type { AuthorityName } from './authorities.js'
 

@@ -1,4 +1,4 @@
-import type { Cluster } from '../model/cluster.js'
+import { type Cluster, type MachineSpec, sameMachine } from '../model/cluster.js'
 import type { Lane, Risk } from '../model/plan.js'
 import type { Need, Phase, Rollout, Stage } from './phases.js'
 
@@ -24,8 +24,23 @@ export interface Slot {
   gate?: readonly string[]
 }
 
-const machinesOf = (phase: Phase, cluster: Cluster): (string | undefined)[] =>
-  phase.on === 'cluster' ? [undefined] : phase.on(cluster).map((m) => m.name)
+/** What the steps of a run depend on, apart from the cluster. */
+export interface Circumstances {
+  /** Machines that get no steps. */
+  leftOut?: readonly MachineSpec[]
+  /** The cluster returns to an older minor version. */
+  isDowngrade?: boolean
+}
+
+const machinesOf = ({ on }: Phase, cluster: Cluster, { leftOut = [] }: Circumstances): (string | undefined)[] =>
+  on === 'cluster'
+    ? [undefined]
+    : on(cluster).flatMap((machine) => (leftOut.some((other) => sameMachine(machine, other)) ? [] : [machine.name]))
+
+const needsOf = ({ id, needs, needsInDowngrade = needs }: Phase, stages: readonly Stage[], { isDowngrade }: Circumstances): Need[] => [
+  ...(isDowngrade ? needsInDowngrade : needs),
+  ...stages.flatMap(({ delays }) => delays?.[id] ?? []),
+]
 
 /**
  * Phases that depend on each other on the same machine are rolled out together: a machine completes all of them before the next one starts.
@@ -41,10 +56,14 @@ const slotId = (phase: string, machine: string | undefined): string => (machine 
  * Creates the steps for all phases and machines of one cluster, ordered by their dependencies. Ignores dependencies on phases that do not
  * apply to this cluster or machine. Throws if there is a cycle.
  */
-export const expand = (cluster: Cluster, stages: readonly Stage[]): Slot[] => {
-  const applied = stages.flatMap((stage) => stage.phases.filter((p) => p.applies?.(cluster) ?? true).map((phase) => ({ stage, phase })))
+export const expand = (cluster: Cluster, stages: readonly Stage[], circumstances: Circumstances = {}): Slot[] => {
+  const applied = stages.flatMap((stage) =>
+    stage.phases
+      .filter((p) => p.applies?.(cluster) ?? true)
+      .map((phase) => ({ stage, phase: { ...phase, needs: needsOf(phase, stages, circumstances) } })),
+  )
   const phases = new Map(applied.map(({ phase }) => [phase.id, phase]))
-  const placed = new Map(applied.map(({ phase }) => [phase.id, machinesOf(phase, cluster)]))
+  const placed = new Map(applied.map(({ phase }) => [phase.id, machinesOf(phase, cluster, circumstances)]))
   const slots = applied.flatMap(({ stage, phase }) =>
     (placed.get(phase.id) ?? []).map((machine): Slot => {
       const slotsOf = (need: Need): string[] => {

@@ -50,6 +50,7 @@ export const phaseIds = [
   'machines/renew',
   'machines/upload',
   'nodes/drain',
+  'nodes/register',
   'nodes/uncordon',
   'recovery/begin',
   'recovery/leave',

@@ -1,3 +1,4 @@
+import { needsGuestRoutes } from '../features/hosted/render/guest-routes.js'
 import {
   balancers,
   type Cluster,
@@ -11,7 +12,6 @@ import {
   workers,
 } from '../model/cluster.js'
 import type { Lane, Risk } from '../model/plan.js'
-import { needsGuestRoutes } from '../render/guest-routes.js'
 import type { PhaseId } from './phase-ids.js'
 
 /** Where a phase runs: once for the cluster, or on each selected machine. */
@@ -65,6 +65,11 @@ export interface Phase {
   title: string
   on: On
   needs: Need[]
+  /**
+   * Replaces `needs` in a return to an older minor version. No kube-proxy and no kubelet may be newer than an API server, so they change first
+   * instead of last (see also `nodesFirst` in rollout.ts).
+   */
+  needsInDowngrade?: Need[]
   lane: Lane
   risk: Risk
   /** The phase changes nothing and only waits for the result of others. */
@@ -79,6 +84,8 @@ export interface Stage {
   id: string
   title: string
   phases: Phase[]
+  /** What phases of other stages also wait for, if this stage is part of the run. */
+  delays?: Partial<Record<PhaseId, Need[]>>
 }
 
 const every = (cluster: Cluster): MachineSpec[] => cluster.machines
@@ -108,6 +115,7 @@ const entryMachines = (cluster: Cluster): MachineSpec[] => {
   return cluster.balancer === 'node-local' ? nodes(cluster) : []
 }
 
+const beforeInstall = [same('machines/upload'), same('images/load'), same('nodes/drain'), changing('machines/upload')]
 const nodesTitle = 'nodes have their pod subnet, zone and taints'
 const isHosted = (cluster: Cluster): boolean => cluster.hosted !== undefined
 
@@ -126,12 +134,11 @@ export const imagesStage: Stage = {
 }
 
 /**
- * The contents page of building a cluster, in the order of a runbook. Only `needs` decides what waits for what:
- * every control plane starts at once, and the wall time does not grow with their number. A need of a phase that is not part of the run counts as met:
- * `lab/...`, `images/...` and `restore/...` come from other trees.
+ * The stages of every cluster. Only `needs` decides what waits for what: every control plane starts at once, and the wall time does not grow with
+ * their number. A need of a phase that is not part of the run counts as met.
  */
-export const bootstrap: readonly Stage[] = [
-  {
+export const coreStages = {
+  externalEtcd: {
     id: 'your-etcd',
     title: 'External etcd',
     phases: [
@@ -141,7 +148,7 @@ export const bootstrap: readonly Stage[] = [
       }),
     ],
   },
-  {
+  hostCluster: {
     id: 'host',
     title: 'Host cluster',
     phases: [
@@ -150,10 +157,11 @@ export const bootstrap: readonly Stage[] = [
       phase('hosted/version', 'control plane pods run the new version', 'cluster', [all('hosted/images'), changing('machines/upload')], {
         applies: isHosted,
         risk: 'restart',
+        needsInDowngrade: [all('hosted/images'), changing('machines/upload'), changing('worker/start')],
       }),
     ],
   },
-  {
+  machines: {
     id: 'machines',
     title: 'Machines',
     phases: [
@@ -171,17 +179,12 @@ export const bootstrap: readonly Stage[] = [
         workers,
         // A kubelet must not be newer than an API server.
         [same('machines/upload'), changing('machines/upload'), all('hosted/version')],
-        { rollout: oneByOne },
+        { rollout: oneByOne, needsInDowngrade: [same('machines/upload'), changing('machines/upload')] },
       ),
-      phase(
-        'machines/install',
-        'programs are installed',
-        every,
-        [same('machines/upload'), same('images/load'), same('nodes/drain'), changing('machines/upload')],
-        {
-          rollout: oneByOne,
-        },
-      ),
+      phase('machines/install', 'programs are installed', every, beforeInstall, {
+        needsInDowngrade: [...beforeInstall, all('cluster/objects')],
+        rollout: oneByOne,
+      }),
       phase(
         'machines/configure',
         'configuration and certificates are in place',
@@ -193,7 +196,7 @@ export const bootstrap: readonly Stage[] = [
       ),
     ],
   },
-  {
+  balancers: {
     id: 'balancer',
     title: 'Load balancers',
     phases: [
@@ -233,7 +236,7 @@ export const bootstrap: readonly Stage[] = [
       ),
     ],
   },
-  {
+  etcd: {
     id: 'etcd',
     title: 'etcd',
     phases: [
@@ -247,7 +250,7 @@ export const bootstrap: readonly Stage[] = [
       }),
     ],
   },
-  {
+  hostedControlPlane: {
     id: 'hosted',
     title: 'Hosted control plane',
     phases: [
@@ -259,7 +262,7 @@ export const bootstrap: readonly Stage[] = [
       }),
     ],
   },
-  {
+  controlPlanes: {
     id: 'control-plane',
     title: 'Control plane',
     phases: [
@@ -279,7 +282,7 @@ export const bootstrap: readonly Stage[] = [
       ),
     ],
   },
-  {
+  workers: {
     id: 'workers',
     title: 'Workers',
     phases: [
@@ -293,7 +296,7 @@ export const bootstrap: readonly Stage[] = [
       phase('nodes/uncordon', 'node accepts new pods', workers, [same('worker/start'), same('control-plane/start')], { rollout: oneByOne }),
     ],
   },
-  {
+  etcdMembers: {
     id: 'membership',
     title: 'etcd membership',
     phases: [
@@ -313,7 +316,7 @@ export const bootstrap: readonly Stage[] = [
       }),
     ],
   },
-  {
+  services: {
     id: 'cluster',
     title: 'Cluster services',
     phases: [
@@ -323,26 +326,32 @@ export const bootstrap: readonly Stage[] = [
       phase('cluster/plugin', 'the network plugin is installed as in your manifest', 'cluster', [all('control-plane/answer')], {
         applies: (c) => c.network.plugin.kind === 'manifest',
       }),
-      phase('cluster/objects', 'kube-proxy, CoreDNS and the test pods are declared', 'cluster', [
-        all('control-plane/answer'),
-        // The endpoint must exist before pods use it.
-        all('balancer/start'),
-        all('balancer/settle'),
-        all('balancer/external'),
-        all('cluster/nodes-first'),
-        // kube-proxy must not be newer than the kubelet of its node.
-        changing('worker/start'),
-        // Pods must not use an image before the nodes have it. A dead worker must not prevent the repair of these objects.
-        changing('machines/upload'),
-        running('machines/upload'),
-      ]),
+      phase(
+        'cluster/objects',
+        'kube-proxy, CoreDNS and the test pods are declared',
+        'cluster',
+        [
+          all('control-plane/answer'),
+          // The endpoint must exist before pods use it.
+          all('balancer/start'),
+          all('balancer/settle'),
+          all('balancer/external'),
+          all('cluster/nodes-first'),
+          // kube-proxy must not be newer than the kubelet of its node.
+          changing('worker/start'),
+          // Pods must not use an image before the nodes have it. A dead worker must not prevent the repair of these objects.
+          changing('machines/upload'),
+          running('machines/upload'),
+        ],
+        { needsInDowngrade: [changing('machines/upload')] },
+      ),
       // Nothing else in the cluster depends on this, so it runs while pods start.
       phase('cluster/kubeadm', 'the configuration for kubeadm is stored', 'cluster', [all('cluster/objects')], {
         applies: (c) => !isHosted(c),
       }),
     ],
   },
-  {
+  healthChecks: {
     id: 'claims',
     title: 'Health checks',
     phases: [
@@ -367,4 +376,4 @@ export const bootstrap: readonly Stage[] = [
       ),
     ],
   },
-]
+} satisfies Record<string, Stage>

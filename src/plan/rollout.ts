@@ -1,5 +1,5 @@
+import { keptMachines } from '../features/takeover/model.js'
 import { type Cluster, type MachineSpec, workers } from '../model/cluster.js'
-import { keptMachines } from '../model/kept.js'
 import { inOrder, type Slot } from './expand.js'
 import { gateOf, type Rollout } from './phases.js'
 

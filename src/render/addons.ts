@@ -1,7 +1,7 @@
 import type { KubernetesObject } from '../client/kubernetes-object.js'
+import { metallbObjects } from '../features/addons/render/metallb.js'
 import type { Cluster } from '../model/cluster.js'
 import { hasCoredns, hasKubeProxy } from '../model/node.js'
-import { metallbObjects } from './addons/metallb.js'
 import { corednsObjects } from './coredns.js'
 import { kubeProxyObjects } from './kube-proxy-objects.js'
 import { kubernetesServiceObjects } from './kubernetes-service.js'

@@ -1,6 +1,6 @@
 import { parse, stringify } from 'yaml'
+import { anonymousAccess } from '../features/hardening/render/profile.js'
 import type { Cluster } from '../model/cluster.js'
-import { anonymousAccess } from './hardened.js'
 import { type ControlPlanePart, partPath } from './part.js'
 
 const name = 'quorate-authentication.yaml'

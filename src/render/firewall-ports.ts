@@ -1,5 +1,5 @@
+import { jobsOn, metricsPorts } from '../features/metrics/model.js'
 import { balancers, type Cluster, type MachineSpec } from '../model/cluster.js'
-import { jobsOn, metricsPorts } from '../model/metrics.js'
 import { guestFile } from '../package.js'
 import { udpPortsOf } from '../virtual-ip/connections.js'
 import { managerOf } from '../virtual-ip/managers.js'

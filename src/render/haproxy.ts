@@ -1,6 +1,6 @@
 import { duration } from '../base/duration.js'
+import { hasMetrics } from '../features/metrics/model.js'
 import { type ApiEntry, type Cluster, entriesOf, type MachineSpec } from '../model/cluster.js'
-import { hasMetrics } from '../model/metrics.js'
 import { proxyAlivePath, proxyAlivePort } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { apiSocketVariable } from './api-socket.js'

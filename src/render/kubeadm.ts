@@ -4,6 +4,8 @@ import { mergeDeeply } from '../base/merge.js'
 import { imageOfProgram } from '../bundle/pins.js'
 import { lifetimes } from '../config/lifetimes.js'
 import { parseVersion } from '../config/versions.js'
+import { verifiesKubelets } from '../features/takeover/model.js'
+import { etcdImageOf } from '../features/takeover/render.js'
 import {
   type Cluster,
   controlPlanes,
@@ -15,7 +17,6 @@ import {
   topologyOf,
   workers,
 } from '../model/cluster.js'
-import { verifiesKubelets } from '../model/kept.js'
 import { type ManagedFile, pkiDir, signingCaPath } from '../model/managed-file.js'
 import { hasCoredns, hasKubeProxy } from '../model/node.js'
 import type { Timing } from '../model/timing.js'
@@ -25,7 +26,6 @@ import { apiServerPort } from './endpoint.js'
 import { environmentList, goEnvironment } from './environment.js'
 import { etcdClientUrl, etcdDataDir, etcdSettings, etcdUserFlags } from './etcd.js'
 import { filesAnnotation, versionAnnotation } from './files-annotation.js'
-import { etcdImageOf } from './kept.js'
 import { kubeProxyConfiguration } from './kube-proxy.js'
 import { kubeletConfiguration } from './kubelet.js'
 import { kubeletPartOf, usersPart } from './kubelet-parts.js'

@@ -1,9 +1,9 @@
 import { type Mapping, mergeDeeply } from '../base/merge.js'
 import { ownedByKubelet, withoutOwned } from '../config/owned-fields.js'
+import { hardenedKubelet } from '../features/hardening/render/profile.js'
+import { keptKubelet } from '../features/takeover/render.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { cloudKubelet } from './cloud.js'
-import { hardenedKubelet } from './hardened.js'
-import { keptKubelet } from './kept.js'
 
 /** What a feature adds to the kubelet of a machine. */
 export interface KubeletPart {

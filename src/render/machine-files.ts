@@ -1,4 +1,6 @@
 import { podCidrOf } from '../config/pod-cidr.js'
+import { metricsFiles } from '../features/metrics/render/services.js'
+import { listensEverywhere } from '../features/takeover/render.js'
 import { type Cluster, controlPlanes, etcdMachines, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { proxyIn } from '../model/proxy.js'
@@ -17,7 +19,6 @@ import { etcdConfigPath, etcdUnitPath, renderEtcdConfig, renderEtcdUnit } from '
 import { etcdGateFiles, etcdGateUnit, needsEtcdGate } from './etcd-health-gate.js'
 import { haproxyConfigPath, haproxySessionsPath, renderHaproxy } from './haproxy.js'
 import { hostsBlockPath, renderHostsBlock } from './hosts.js'
-import { listensEverywhere } from './kept.js'
 import {
   etcdPatchPath,
   kubeadmConfigPath,
@@ -29,7 +30,6 @@ import {
 } from './kubeadm.js'
 import { labResolvPath, renderLabResolv } from './kubelet.js'
 import { kubeletPatchFiles } from './kubelet-patch.js'
-import { metricsFiles } from './metrics.js'
 import { nginxConfigPath, renderNginx } from './nginx.js'
 import { renderNodeLocal } from './node-local.js'
 import type { RenderOptions } from './options.js'

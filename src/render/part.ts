@@ -1,5 +1,5 @@
+import { type HostedComponent, hostedFilesDir } from '../features/hosted/render/names.js'
 import type { Cluster, FlaggedComponent, MachineSpec } from '../model/cluster.js'
-import { type HostedComponent, hostedFilesDir } from './hosted-names.js'
 
 /** The folder of the cluster's keys on this computer. With `readOnly`, nothing may be created there. */
 export interface KeyStore {

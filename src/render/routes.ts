@@ -1,11 +1,11 @@
+import { gossipPort } from '../features/addons/render/metallb.js'
+import { withKeptRetries } from '../features/takeover/render.js'
 import { type Cluster, entriesOf, type MachineSpec, nodes } from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
 import { managers } from '../virtual-ip/managers.js'
-import { gossipPort } from './addons/metallb.js'
 import { apiServerPort, entryOnNodes } from './endpoint.js'
 import { firewallPortsOn, firewallScript, morePorts } from './firewall-ports.js'
-import { withKeptRetries } from './kept.js'
 
 export const networkUnit = 'quorate-network.service'
 

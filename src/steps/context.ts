@@ -1,13 +1,13 @@
 import type { EtcdClient } from '../client/etcd.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
+import type { HostedSecrets } from '../features/hosted/render/names.js'
 import type { Fleet } from '../machine/fleet.js'
 import type { Machine } from '../machine/machine.js'
 import type { Cluster } from '../model/cluster.js'
 import type { Emit } from '../model/event.js'
 import type { MachineFacts } from '../model/observed.js'
 import type { Timing } from '../model/timing.js'
-import type { HostedSecrets } from '../render/hosted-names.js'
 import type { ManagedFile } from '../render/machine-files.js'
 
 /** The host cluster of a hosted control plane. */

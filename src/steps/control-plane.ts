@@ -3,6 +3,7 @@ import type { EtcdAccess } from '../etcd/access.js'
 import { agreedMembers, memberAt } from '../etcd/members.js'
 import { promote } from '../etcd/membership.js'
 import { prepareToStop } from '../etcd/stop.js'
+import { unsafeEncryption } from '../features/encryption/steps/unsafe-change.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 import { pick } from '../machine/ssh-fleet.js'
@@ -22,7 +23,6 @@ import { effectsOf } from './edits/compare.js'
 import { recordPath, withRecords } from './edits/last-written.js'
 import { requireOverwrite, setAsideFiles } from './edits/set-aside.js'
 import { type Stamp, stampOf, stampPath } from './stamp.js'
-import { unsafeEncryption } from './static-pods/encryption.js'
 import {
   digestsPath,
   hasMember,

@@ -1,6 +1,7 @@
 import type { NodeClient } from '../drain/access.js'
 import type { Node, Taint } from '../drain/cordon.js'
 import { applicationOf, controllerOf, isFinished, isLeaving, type Pod, tolerates } from '../drain/pods.js'
+import { selects, selectsNode } from '../drain/selectors.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { taintsInFile, taintText } from '../model/node.js'
 import type { Loss } from '../model/plan.js'
@@ -9,8 +10,22 @@ import { kubeletPartOf } from '../render/kubelet-parts.js'
 import { probeNamespace } from '../render/probe.js'
 import { declaredLabels } from './node-settings.js'
 
-/** Why a pod of a node ends, if it does. */
-type Threat = (pod: Pod, all: readonly Pod[]) => string | undefined
+/**
+ * Why a pod of a node ends, if it does. `all`: the pods of the node. `template`: that of its DaemonSet, because in the pod itself, the name of
+ * the node replaces the affinity.
+ */
+type Threat = (pod: Pod, around: { all: readonly Pod[]; template: Pod | undefined }) => string | undefined
+
+const isSelected = (node: Node, { spec }: Pod): boolean =>
+  selects({ matchLabels: spec?.nodeSelector ?? {} }, node.metadata.labels) &&
+  selectsNode(spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution, node)
+
+const daemonTemplates = async (client: NodeClient): Promise<Map<string, Pod>> => {
+  const { items } = await client.list('/apis/apps/v1/daemonsets')
+  return new Map(
+    items.map(({ metadata, spec }) => [`DaemonSet ${metadata.namespace}/${metadata.name}`, (spec as { template: Pod }).template]),
+  )
+}
 
 const isStatic = ({ metadata }: Pod): boolean => metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined
 
@@ -25,21 +40,25 @@ const taintThreats = (machine: MachineSpec, node: Node): Threat[] =>
     .filter((taint) => taint.effect === 'NoExecute' && !node.spec?.taints?.some((one) => taintText(one) === taintText(taint)))
     .map((taint) => (pod) => (staysWith(pod, taint) ? undefined : `it does not tolerate the taint ${taintText(taint)}`))
 
-const labelThreats = (labels: Record<string, string>, node: Node): Threat[] =>
-  declaredLabels(node)
-    .filter((key) => labels[key] !== node.metadata.labels?.[key])
-    .map(
-      (key) => (pod) =>
-        controllerOf(pod)?.kind === 'DaemonSet' && pod.spec?.nodeSelector?.[key] !== undefined
-          ? `it selects nodes by the label ${key}`
-          : undefined,
-    )
+/** Only a DaemonSet ends a pod whose node no longer matches. A new label can exclude a node, too. */
+const labelThreats = (wanted: Record<string, string>, node: Node): Threat[] => {
+  const { labels: present = {} } = node.metadata
+  const declared = declaredLabels(node)
+  const labels = { ...Object.fromEntries(Object.entries(present).filter(([key]) => !declared.includes(key))), ...wanted }
+  const changed = Object.keys({ ...present, ...labels }).filter((key) => labels[key] !== present[key])
+  if (changed.length === 0) return []
+  const next = { ...node, metadata: { ...node.metadata, labels } }
+  const cause = `it no longer selects the node after the change of the label ${changed.join(', ')}`
+  return [(_, { template }) => (template && isSelected(node, template) && !isSelected(next, template) ? cause : undefined)]
+}
 
 const capacityThreats = (cluster: Cluster, machine: MachineSpec, node: Node): Threat[] => {
   const { config, flags } = kubeletPartOf(cluster, machine)
   const most = Number(flags['max-pods'] ?? config.maxPods) || 110
   const now = Number((node.status as { capacity?: { pods?: string } } | undefined)?.capacity?.pods)
-  return most < now ? [(_, all) => (all.length > most ? `the node has ${all.length} pods, and maxPods becomes ${most}` : undefined)] : []
+  return most < now
+    ? [(_, { all }) => (all.length > most ? `the node has ${all.length} pods, and maxPods becomes ${most}` : undefined)]
+    : []
 }
 
 /** A node with the labels that quorate will declare for it. */
@@ -61,10 +80,11 @@ export const nodeLosses = async (client: NodeClient, cluster: Cluster, changes: 
     .filter(({ threats }) => threats.length > 0)
   if (threatened.length === 0) return []
   const pods = (await client.list<Pod>('/api/v1/pods')).items.filter((pod) => !isFinished(pod) && !isLeaving(pod))
+  const templates = await daemonTemplates(client)
   const ending = threatened.flatMap(({ name, threats }) => {
     const all = pods.filter((pod) => pod.spec?.nodeName === name)
     return all.flatMap((pod) => {
-      const cause = threats.map((threat) => threat(pod, all)).find(Boolean)
+      const cause = threats.map((threat) => threat(pod, { all, template: templates.get(applicationOf(pod)) })).find(Boolean)
       return cause && !isStatic(pod) && pod.metadata.namespace !== probeNamespace ? [{ pod, node: name, cause }] : []
     })
   })

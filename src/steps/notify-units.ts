@@ -17,6 +17,10 @@ const daemons = [...entryUnits, apiSocket, 'kubelet.service', 'containerd.servic
 const askUnit = (target: Machine, unit: string, verb: 'workers' | 'await' | 'log', before = ''): Promise<CommandResult> =>
   target.sh(guestScript('edits/unit-health.sh', { unit, verb, before }), { timeoutMs: 180_000, allowFailure: verb !== 'await' })
 
+/** The last lines of the log of a unit, without secrets. */
+export const logOf = async (target: Machine, unit: string): Promise<string> =>
+  hideSecrets((await askUnit(target, unit, 'log')).stdout.trim()).join('\n')
+
 /** Runs `signal` and waits for the unit. Returns why it is not healthy. Throws if the machine does not respond. */
 const whyUnhealthy = async (
   target: Machine,
@@ -38,7 +42,11 @@ const whyUnhealthy = async (
 }
 
 /** Gives the units that have read the new files the previous ones. Returns why that failed. */
-const takeBack = async (target: Machine, files: readonly PreviousFile[], told: readonly [string, UnitAction][]): Promise<string[]> => {
+export const takeBack = async (
+  target: Machine,
+  files: readonly PreviousFile[],
+  told: readonly [string, UnitAction][],
+): Promise<string[]> => {
   await restorePrevious(target, files)
   const sysctl = files.filter(({ path, live }) => path.startsWith('/etc/sysctl.d/') && live !== undefined)
   await target.sh(['systemctl daemon-reload', ...sysctl.map(({ path }) => `sysctl -q -e -p ${path}`)].join('\n'), { timeoutMs: 30_000 })
@@ -73,7 +81,7 @@ export const notifyUnits = async (
     if (unit === 'etcd.service') await prepareToStop(ctx, machine)
     const reason = await whyUnhealthy(target, unit, action, () => signalUnit(ctx, machine, unit, action))
     if (reason === undefined) continue
-    const log = hideSecrets((await askUnit(target, unit, 'log')).stdout.trim()).join('\n')
+    const log = await logOf(target, unit)
     const told = all
       .filter(([other], at) => (resumes || at <= i) && hasNewFiles(other))
       // A reload that fails costs haproxy the socket that it has from systemd, and then no later reload succeeds.

@@ -1,7 +1,8 @@
 import { installedPrograms } from '../bundle/pins.js'
+import { usersKeysPath } from '../features/encryption/steps/unsafe-change.js'
+import { metricsPaths } from '../features/metrics/render/services.js'
 import type { MachineQuestions } from '../observe/machine-script.js'
 import { registriesScriptPath } from '../render/containerd.js'
-import { metricsPaths } from '../render/metrics.js'
 import { controlPlaneFiles } from './control-plane.js'
 import { drainedStamp } from './drain.js'
 import { recordPath } from './edits/last-written.js'
@@ -12,7 +13,6 @@ import { pendingPath } from './pending.js'
 import { uploadStamp } from './programs.js'
 import { pullFolders } from './pull-settings.js'
 import { adoptedStamp, stampPath } from './stamp.js'
-import { usersKeysPath } from './static-pods/encryption.js'
 import { entryConfigPaths, managedUnits } from './units.js'
 
 /** All facts that steps need from a machine, collected in one round trip. `files` are the paths that quorate manages there. */

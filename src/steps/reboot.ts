@@ -167,6 +167,7 @@ export const rebootWork = ({ before, powerOn }: Reboots): StepWork => {
       if (state === 'as-before' && !requested && !ctx.signal?.aborted) requested = await request(ctx, machine)
       return state === 'rebooted'
     }
+    report(1, `waits for its return until ${new Date(Date.now() + bootMs).toISOString().slice(11, 16)} UTC`)
     await wait(ctx, { everyMs: 200, withinMs: bootMs }, isBack, () => {
       throw problemError('machine-not-rebooted', { minutes: bootMs / 60_000 }, { machine })
     })

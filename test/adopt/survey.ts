@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { parse, stringify } from 'yaml'
-import { flagsIn } from '../../src/adopt/draft.js'
 import { ownProcessor } from '../../src/base/processor.js'
+import { flagsIn } from '../../src/features/takeover/adopt/draft.js'
 import type { Survey } from '../../src/model/survey.js'
 
 /** The output of `kubeadm init --dry-run` of v1.34.3 for cp-1 at 10.99.0.21, with the pod subnet 10.244.0.0/16. */

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it } from 'vitest'
 import { proxyFor, request } from '../../src/bundle/request.js'
 import { TestAuthority } from '../client/support/certificates.js'
 
-const variables = ['HTTP_PROXY', 'HTTPS_PROXY', 'NO_PROXY', 'NODE_TLS_REJECT_UNAUTHORIZED'] as const
+const variables = ['http_proxy', 'https_proxy', 'NO_PROXY', 'NODE_TLS_REJECT_UNAUTHORIZED'] as const
 const before = variables.map((name) => process.env[name])
 const servers: (Server & { closeAllConnections?(): void })[] = []
 afterEach(() => {
@@ -44,6 +44,19 @@ describe('a proxy', () => {
     expect(proxyFor(new URL('https://dl.example.com/x'), env)?.href).toBe(expected)
   })
 
+  it.each([
+    ['https://10.1.2.3', '10.0.0.0/8', false],
+    ['https://11.1.2.3', '10.0.0.0/8', true],
+    ['https://10.1.2.3', '10.0.0.0/33', true],
+    ['https://[fd00::1]', '10.0.0.0/8,fd00::/8', false],
+    ['https://dl.example.com', 'Example.COM', false],
+    ['http://dl.example.com', 'example.com:80', false],
+    ['http://dl.example.com', 'example.com:443', true],
+    ['http://localhost', '', false],
+  ])('for %s with NO_PROXY "%s" is used: %s', (url, NO_PROXY, isUsed) => {
+    expect(proxyFor(new URL(url), { HTTPS_PROXY: 'proxy', HTTP_PROXY: 'proxy', NO_PROXY })?.host).toBe(isUsed ? 'proxy' : undefined)
+  })
+
   it('forwards encrypted connections unseen, and other requests', async () => {
     const { key, cert } = await (await TestAuthority.make()).leaf('server', { dns: ['dl.example'] })
     const port = await listen(createTlsServer({ key, cert }, (asked, response) => response.end(`secure ${asked.headers.host}${asked.url}`)))
@@ -61,7 +74,7 @@ describe('a proxy', () => {
       })
       for (const socket of [client, server]) socket.on('error', () => undefined)
     })
-    process.env.HTTP_PROXY = process.env.HTTPS_PROXY = `http://me:p%40ss@127.0.0.1:${await listen(proxy)}`
+    process.env.http_proxy = process.env.https_proxy = `http://me:p%40ss@127.0.0.1:${await listen(proxy)}`
     process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0'
     expect(await get('https://dl.example/a?b')).toBe('200 secure dl.example/a?b')
     expect(await get('http://dl.example/c')).toBe('200 plain')
@@ -73,7 +86,7 @@ describe('a proxy', () => {
     const proxy = createServer()
     proxy.on('connect', (_: IncomingMessage, client: Socket) => client.end('HTTP/1.1 403 Forbidden\r\n\r\n'))
     const port = await listen(proxy)
-    process.env.HTTPS_PROXY = `http://127.0.0.1:${port}`
+    process.env.https_proxy = `http://127.0.0.1:${port}`
     await expect(get('https://dl.example/')).rejects.toMatchObject({
       cause: { message: `the proxy 127.0.0.1:${port} returned status 403` },
     })

@@ -76,7 +76,7 @@ describe('a cluster whose network plugin is a chart', () => {
     expect([exit, err]).toEqual([1, expect.stringMatching(/Q4541[\s\S]*default\/web/)])
     const checks = JSON.parse((await lab.run(['check', path, '-o', 'json'])).out)
     expect(checks.filter(({ verdict }) => verdict !== 'True').map(({ id }) => id)).toEqual(['cluster/addons'])
-    expect((await lab.ok(['certs', 'renew', path])).err).toContain('Q4541')
+    expect((await lab.ok(['certs', 'renew', path])).err).toMatch(/add-ons were left as they are.*has not finished/s)
   })
 
   it('is restored on another machine, where the chart needs other values, and the next command applies them', async () => {

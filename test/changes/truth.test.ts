@@ -28,6 +28,17 @@ describe('check', () => {
     expect(await failures()).toEqual({})
   })
 
+  it('passes after up has registered a deleted node again, with all that volumes need', async () => {
+    await kubectl(file, 'delete', 'node', 'w-2')
+    await kubectl(file, 'wait', '--for=delete', 'csinode/w-2', '--timeout=120s')
+    await ok(['up', file])
+    await kubectl(file, 'get', 'csinode', 'w-2')
+    await expect
+      .poll(async () => (await kubectl(file, 'get', 'node', 'w-2', '-o', 'yaml')).out)
+      .toContain('controller-managed-attach-detach')
+    await expect.poll(failures, patiently).toEqual({})
+  })
+
   it('prevents the reboot of a machine whose data is on a disk that was mounted by hand', async () => {
     await ssh(file, 'w-1', 'mount --bind /opt/cni /opt/cni')
     const { out, err } = await run(['machine', 'reboot', 'w-1', file])

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { mapFewAtOnce } from '../../src/base/few-at-once.js'
 import { blockedWrites, deadExtensions, deletedObjects, missingPermissions } from '../../src/observe/api-work.js'
 import { FirstAnswer } from '../../src/observe/first-answer.js'
@@ -45,6 +45,19 @@ describe.skipIf(!binaries.etcd || !binaries.apiServer)('the facts from a real AP
     const { items } = await client.list('/api/v1/pods', { metadataOnly: true })
     expect([items.length, items[0].spec]).toEqual([podCount, undefined])
     expect((await client.list('/api/v1/namespaces/default/pods', { metadataOnly: true })).items).toEqual([])
+  })
+
+  it.each([
+    ['objects', (call) => deletedObjects(client, demo, call)],
+    ['permissions', (call) => missingPermissions(client, call)],
+  ])('about %s survive a late response', async (_, ask) => {
+    const send = client.raw.bind(client)
+    const late = vi.spyOn(client, 'raw').mockImplementationOnce((method, path, options) => {
+      server.process.kill('SIGSTOP')
+      return send(method, path, { ...options, deadlineMs: 200 }).finally(() => server.process.kill('SIGCONT'))
+    })
+    onTestFinished(() => late.mockRestore())
+    expect(await ask({ deadlineMs: 10_000 })).toEqual([])
   })
 
   it('name a deleted object', async () => {

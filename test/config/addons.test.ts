@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { loadCluster } from '../../src/config/load.js'
+import { inputOf } from '../../src/features/addons/steps/chart-input.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { inputOf } from '../../src/steps/addons/chart-input.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-addons-'))
 afterAll(() => rmSync(dir, { recursive: true }))
@@ -15,6 +15,10 @@ const files = {
   'secret.yaml': 'apiVersion: v1\nkind: Secret\nmetadata: { name: a }\nstringData: { word: of-the-manifest }\n',
   'values.yaml': 'word: of-the-values\n',
   'broken.yaml': 'word: "of-the-broken-file\n',
+  'off.yaml': '# switched off\n',
+  'empty.yaml': '',
+  'loose.yaml': 'word: "of-the\nloose-file"\n',
+  'other-group.yaml': 'apiVersion: example.com/v1\nkind: Secret\nmetadata: { name: a }\n',
   word: 'of-the-file\n',
 }
 for (const [name, text] of Object.entries(files)) writeFileSync(join(dir, name), text)
@@ -45,6 +49,33 @@ describe('add-ons in the cluster file', () => {
     writeFileSync(join(dir, 'chart/values.yaml'), 'a: 1\n')
     expect((await inputOf(cluster.addons.charts[0])).digest).not.toBe(digest)
   })
+
+  it.each(['off.yaml', 'other-group.yaml'])('accept the manifest %s', (name) => {
+    expect(load({ manifests: ['secret.yaml', name] }).problems).toEqual([])
+  })
+
+  it('accept values that only helm reads, and hide them', async () => {
+    const { cluster } = load(chart({ path: 'chart', valuesFiles: ['loose.yaml'] }))
+    expect((await inputOf(cluster.addons.charts[0])).secrets).toEqual(['of-the loose-file'])
+  })
+
+  it.each([
+    ['https://example.com/all.yaml', 'a URL'],
+    ['chart', 'a folder'],
+    ['empty.yaml', 'an empty file'],
+  ])('say what a manifest is instead of %s', (path, found) => {
+    expect(load({ manifests: [path] }).problems).toMatchObject([
+      { data: { found, expected: expect.stringContaining('YAML or JSON file') } },
+    ])
+  })
+
+  it.each(['users[0].password', 'users.0.password', 'grafana\\.ini.password'])(
+    'refuse the secret value %s, which no chart would get',
+    (name) => {
+      const { problems } = load(chart({ path: 'chart', values: { users: [{}] }, secretValues: { [name]: { file: 'word' } } }))
+      expect(problems).toMatchObject([{ severity: 'error', data: { found: name, about: expect.stringContaining('valuesFiles') } }])
+    },
+  )
 
   it.each([
     [{ manifests: ['gone.yaml'] }, 'unreadable-referenced-file', 'manifests[0]'],

@@ -90,7 +90,7 @@ group('every field of the file', () => {
     const left = rows.filter(
       (path) =>
         !here.has(path) &&
-        !/external|etcd$|controlPlane|zoneSubnets|machines\[\]\.keep|proxy\.(username|password)|statsPage|identityFile|knownHostsFile|manifest|charts|credentialsFile/.test(
+        !/external|etcd$|controlPlane|zoneSubnets|machines\[\]\.keep|proxy\.(username|password)|registries\.\*|statsPage|identityFile|knownHostsFile|manifest|charts|credentialsFile/.test(
           path,
         ),
     )

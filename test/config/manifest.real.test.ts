@@ -27,6 +27,12 @@ it.skipIf(!kubectl).each([
     'merge keys',
     object('a', 'p: &p {a: 1, b: 1}\nq: &q {b: 2, c: 2}\none: {<<: *p, b: 3}\nboth: {<<: [*p, *q]}\nlate: {a: 0, <<: *p}\ntext: {"<<": 1}'),
   ],
+  [
+    'quotes without indentation',
+    object('a', `spec:\n  a: "one \\"\n  two\n\nthree"\n  b:\n  - c: 'it''s\n  so'\n  d: |\n    "open\n  e: f\n---\n${object('b')}`),
+  ],
+  ['brackets without indentation', object('a', 'spec:\n  a: [\n  one, {b:\n"c"},\ntwo\n]\n  d: e')],
+  ['a comment without a space', object('a', 'spec: "a"# b')],
   ['a repeated key', object('a', 'spec: {a: 1, a: 2}')],
   ['many aliases', object('a', `one: &one [1]\nall: [${'*one, '.repeat(200)}]`)],
   ['empty documents', `---\n# nothing\n---\n${object('a')}---\n---\n${object('b')}`],

@@ -55,7 +55,7 @@ describe('a name in front of an address', () => {
   it.each([
     [{ name: 'API.Corp.Example' }, /lower case.*write api.corp.example$/],
     [{ name: 'api.corp.example.' }, /ends with a dot.*write api.corp.example$/],
-    [{ name: 'api.corp.example:6443' }, /write api.corp.example$/],
+    [{ name: 'api.corp.example:6443' }, /write \{ name: api.corp.example, port: 6443 \}$/],
     [{ name: '*.corp.example' }, /"\*" is not allowed/],
     [{ name: '10.99.0.10' }, /it is an address/],
     [{ extraNames: ['10.99.0.300'] }, /extraNames\[0\].*ends in a number/],

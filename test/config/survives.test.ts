@@ -27,7 +27,7 @@ describe('survivesLoss', () => {
   it('reports the zone with the majority of members', () => {
     const moved = cluster(...defaultCluster().machines.map((m) => (m.name === 'cp-3' ? { ...m, zone: 'b' } : m)))
     expect(survivesLoss(moved, 'machine').survives).toBe(true)
-    expect(survivesLoss(moved, 'zone').loses).toEqual([{ name: 'b', what: 'the majority of etcd: 1 of 3 members are left, 2 are needed' }])
+    expect(survivesLoss(moved, 'zone').loses).toEqual([{ name: 'b', what: 'the majority of etcd: 1 of 3 members left, 2 needed' }])
   })
 
   it('is false for zones that are not in the file', () => {

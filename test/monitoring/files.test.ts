@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { parseAllDocuments } from 'yaml'
+import { monitoringFiles } from '../../src/features/metrics/monitoring/files.js'
 import type { Cluster } from '../../src/model/cluster.js'
-import { monitoringFiles } from '../../src/monitoring/files.js'
 import { demo } from '../demo.js'
 
 const token = 'the-secret-token'

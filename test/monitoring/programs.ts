@@ -3,7 +3,7 @@ import { existsSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { parse, stringify } from 'yaml'
-import type { Rules } from '../../src/monitoring/rules.js'
+import type { Rules } from '../../src/features/metrics/monitoring/rules.js'
 import { endChild } from '../end-child.js'
 
 export interface Notification {

@@ -44,7 +44,7 @@ const refusalsOfRemoval = async (api: ModelCluster): Promise<string[]> => {
   const target = { fleet: fakeFleet(machines) } as unknown as Former['target']
   Object.assign(session.ctx, api.access, { inService: async () => true })
   writeFileSync(session.state.cluster, JSON.stringify(changeOf(before)))
-  const plan = await planCluster(session, undefined, { machines, before, begun: [], target, responds: async () => true })
+  const plan = await planCluster(session, undefined, { former: { machines, before, begun: [], target, responds: async () => true } })
   // The fake machines have no etcd, which blocks other steps.
   const steps = plan.steps.filter(({ id }) => id.startsWith('leave/'))
   return refusalsOf(baselineOf({ kind: 'apply', leaving: ['w-9'] }, { cluster }, before), { ...plan, steps }, {}).map(({ code }) => code)

@@ -106,7 +106,6 @@ describe('a new file for an older cluster', () => {
       'machine remove': async () => applyMachineChange(await prepareRemove(file, ['w-2']), all),
       'machine replace': async () => applyMachineChange(await prepareReplace(file, 'w-1'), all),
       'machine replace --address': async () => applyMachineChange(await prepareMove(file, 'w-1', '10.99.0.99'), all),
-      'certs renew': () => renewCertificates(file, all),
       recover: () => recover(file, remains, cluster.name, all),
     }
     for (const [verb, command] of Object.entries(commands))

@@ -7,7 +7,6 @@ import type { Emit } from '../../src/model/event.js'
 import { openSession, type Session } from '../../src/operate/access/session.js'
 import type { Tree } from '../../src/operate/change/engine.js'
 import { stateOf } from '../../src/operate/state/state.js'
-import { bootstrap } from '../../src/plan/phases.js'
 import { etcdLog, memberStamp } from '../../src/steps/etcd.js'
 import { entryPrograms } from '../../src/steps/packaged-programs.js'
 import { uploadStamp } from '../../src/steps/programs.js'
@@ -15,6 +14,7 @@ import { stampPath } from '../../src/steps/stamp.js'
 import type { StepWork } from '../../src/steps/step.js'
 import { entryConfigPaths } from '../../src/steps/units.js'
 import { type Keys, readKeys, writeKeys } from '../pki/ready.js'
+import { bootstrap } from '../plan/bootstrap.js'
 
 const words = (text: string): string[] => text.split(/\s+/).filter((word) => word.endsWith('.service') || word.endsWith('.socket'))
 

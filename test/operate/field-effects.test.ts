@@ -7,6 +7,7 @@ import type { KubernetesClient } from '../../src/client/kubernetes.js'
 import { fieldTable } from '../../src/config/fields.js'
 import { loadCluster } from '../../src/config/load.js'
 import { timingOf } from '../../src/config/timing.js'
+import { declareHosted } from '../../src/features/hosted/steps/declare.js'
 import type { SshMachine } from '../../src/machine/ssh.js'
 import { sshFleet } from '../../src/machine/ssh-fleet.js'
 import { backupServerFiles } from '../../src/pki/backup-server.js'
@@ -15,7 +16,6 @@ import { openPki, type Pki } from '../../src/pki/pki.js'
 import { machineFiles } from '../../src/render/machine-files.js'
 import { declareObjects, declarePlugin } from '../../src/steps/cluster.js'
 import type { StepContext } from '../../src/steps/context.js'
-import { declareHosted } from '../../src/steps/hosted.js'
 import { declareNodes } from '../../src/steps/nodes.js'
 
 /**
@@ -253,6 +253,7 @@ const effects: Record<string, Effect> = {
   'spec.proxy.username': { value: 'puller', text: '//puller:', with: withProxy({ password: { file: 'credentials' } }) },
   'spec.proxy.password': { value: { file: 'credentials' }, text: 'my-key@', with: withProxy({ username: 'me' }) },
   'spec.proxy.password.env': { value: 'PATH', text: '%2Fbin', with: withProxy({ username: 'me' }) },
+  'spec.proxy.password.file': { value: 'credentials', text: 'my-key@', with: withProxy({ username: 'me' }) },
   'spec.proxy.noProxy': { value: ['.near.example'], text: ',.near.example', with: withProxy({}) },
   'spec.proxy.apiServer': { value: true, text: 'name: HTTPS_PROXY', with: withProxy({}) },
   'spec.firewall.ports[].port': { value: 8443, text: 'tcp:8443:cluster', with: withPort() },
@@ -263,6 +264,7 @@ const effects: Record<string, Effect> = {
   'spec.metrics.statsPage.user': { value: 'viewer', text: 'stats-user\nviewer', with: withStatsPage() },
   'spec.metrics.statsPage.password': { value: { file: 'credentials' }, text: '\nLOGIN=', with: { 'spec.metrics.enabled': true } },
   'spec.metrics.statsPage.password.env': { value: 'PATH', text: '\nLOGIN=', with: { 'spec.metrics.enabled': true } },
+  'spec.metrics.statsPage.password.file': { value: 'credentials', text: '\nLOGIN=', with: { 'spec.metrics.enabled': true } },
   'spec.keep.unverifiedKubelets': { value: true, text: 'kubelet-certificate-authority', removes: true },
   'spec.keep.kubeProxy.mode': { value: 'ipvs', text: 'mode: ipvs', with: { 'spec.keep.kubeProxy.image': 'my/proxy:v1' } },
   'spec.keep.kubeProxy.image': { value: 'my/proxy:v1', text: '"image":"my/proxy:v1"', with: { 'spec.keep.kubeProxy.mode': 'ipvs' } },
@@ -356,6 +358,8 @@ describe('every field of the cluster file has an effect', () => {
       .map((one) => one.path)
       // These need an API server: test/steps/addons.real.test.ts and test/steps/charts.real.test.ts.
       .filter((path) => !path.startsWith('spec.addons.'))
+      // These need containerd: test/real/registries.test.ts.
+      .filter((path) => !path.startsWith('spec.registries.'))
     const isMapping = (path: string): boolean =>
       fieldTable().some((one) => one.path === path && one.type === 'mapping' && !all.some((other) => other.startsWith(`${path}.`)))
     const maps = Object.keys(effects).filter((path) => path.includes('.extraArgs.') || isMapping(path))

@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { initText } from '../../src/config/init.js'
+import { type MetricsConfigRequest, metricsConfig } from '../../src/features/metrics/operate.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { type MetricsConfigRequest, metricsConfig } from '../../src/operate/commands/metrics-config.js'
 import { newStateForEachTest, root } from './state-root.js'
 
 newStateForEachTest()

@@ -186,8 +186,8 @@ describe('no source file goes around the path', () => {
 
   it('to take the locks', () => {
     // drill.ts has heal. Images can be loaded for a cluster that does not exist yet.
-    const commandFiles = ['adopt', 'down', 'drill', 'load-images', 'observe', 'take-over'].map((name) => `operate/commands/${name}.ts`)
-    expect(filesWith(/\/locks\.js'/)).toEqual(['operate/change/path.ts', ...commandFiles])
+    const commandFiles = ['adopt', 'down', 'drill', 'load-images', 'observe'].map((name) => `operate/commands/${name}.ts`)
+    expect(filesWith(/\/locks\.js'/)).toEqual(['features/takeover/operate/take-over.ts', 'operate/change/path.ts', ...commandFiles])
     expect(filesWith(/\bwithLocks\b/)).toEqual(['operate/change/locks.ts', 'operate/change/path.ts'])
   })
 

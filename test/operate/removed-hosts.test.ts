@@ -4,16 +4,7 @@ import { expect, it, vi } from 'vitest'
 import { initText } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import { targetOf } from '../../src/operate/access/place.js'
-import {
-  apply,
-  applyMachineChange,
-  prepareAdd,
-  prepareMove,
-  prepareRemove,
-  prepareReplace,
-  renewCertificates,
-  upgrade,
-} from '../../src/operate/index.js'
+import { apply, applyMachineChange, prepareAdd, prepareMove, prepareRemove, prepareReplace, upgrade } from '../../src/operate/index.js'
 import { formerMachines } from '../../src/operate/reconcile/former-machines.js'
 import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
 import { stateOf } from '../../src/operate/state/state.js'
@@ -42,7 +33,6 @@ it('no command removes hosts because they are missing from the file', async () =
     'machine replace': async () => applyMachineChange(await prepareReplace(file, 'w-1'), options),
     'machine replace --address': async () => applyMachineChange(await prepareMove(file, 'w-1', '10.99.0.99'), options),
     upgrade: () => upgrade(file, options),
-    'certs renew': () => renewCertificates(file, options),
   }
   const missing = async (command: Promise<unknown>) => (await thrownBy(command)).find(({ code }) => code === 'Q4084')?.data.names
   for (const [verb, command] of Object.entries(commands)) expect(await missing(command()), verb).toMatch(/^w-2 \(.*\), w-3 \(.*\)$/)

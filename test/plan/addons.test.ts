@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { addonStage } from '../../src/plan/addon-phases.js'
+import { addonStage } from '../../src/features/addons/plan.js'
 import { expand } from '../../src/plan/expand.js'
-import { bootstrap } from '../../src/plan/phases.js'
 import { demo } from '../demo.js'
+import { bootstrap } from './bootstrap.js'
 
 describe('the steps of add-ons', () => {
   const slots = expand(demo, [...bootstrap, addonStage])

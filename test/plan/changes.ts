@@ -3,14 +3,14 @@ import type { Cluster, MachineSpec, Role } from '../../src/model/cluster.js'
 import { expand, type Slot } from '../../src/plan/expand.js'
 import { leaveStage } from '../../src/plan/leave-phases.js'
 import { maintenanceStages } from '../../src/plan/maintenance-phases.js'
-import { servicesFirst } from '../../src/plan/older-version.js'
-import { bootstrap, imagesStage, labStage, oneByOne, type Stage } from '../../src/plan/phases.js'
+import { imagesStage, labStage, oneByOne, type Stage } from '../../src/plan/phases.js'
 import { rebootStages } from '../../src/plan/reboot-phases.js'
 import { recoveryStages } from '../../src/plan/recovery-phases.js'
 import { removalStages } from '../../src/plan/removal-phases.js'
 import { followStages, restoreStages } from '../../src/plan/restore-phases.js'
 import { rollOut, type Serving } from '../../src/plan/rollout.js'
 import { demo } from '../demo.js'
+import { bootstrap } from './bootstrap.js'
 
 export const commands = 'build add remove replace move upgrade back reboot update restore recover leave'.split(' ')
 
@@ -80,7 +80,6 @@ const treeOf = (command: string, cluster: Cluster, leaving: MachineSpec[], isLab
   const building = [...(leaving.length > 0 ? [leaveStage(cluster, leaving)] : []), ...(isLab ? [labStage] : []), ...bootstrap, imagesStage]
   const best = cluster.machines.find(({ roles }) => roles.includes('etcd'))?.name ?? ''
   const trees = {
-    back: servicesFirst(building),
     reboot: rebootStages(new Set(cluster.machines.map(({ name }) => name))),
     update: maintenanceStages('update', 'Update', 'is updated', ({ machines }) => machines),
     restore: [...building, ...restoreStages, ...followStages],
@@ -99,7 +98,7 @@ export const changeOf = ({ command, topology, balancer, isLab, hosts }): Change 
   const names = (some: MachineSpec[]): string[] => some.map(({ name }) => name)
   const cluster: Cluster = { ...demo, balancer, machines, ...topologies[topology].rest }
   const leaving = [...removed, ...inState('moved')]
-  const expanded = expand(cluster, treeOf(command, cluster, leaving, isLab, names(inState('dead'))))
+  const expanded = expand(cluster, treeOf(command, cluster, leaving, isLab, names(inState('dead'))), { isDowngrade: command === 'back' })
   const interrupting = inState('healthy', 'impaired', 'dead').flatMap(({ name, state, interrupts }) =>
     expanded.filter((slot) => slot.rollout && slot.machine === name).filter((_, i) => state === 'dead' || (interrupts >> i) & 1),
   )

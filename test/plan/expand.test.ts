@@ -1,16 +1,18 @@
 import { describe, expect, it } from 'vitest'
+import { addonStage } from '../../src/features/addons/plan.js'
+import { hardeningStage } from '../../src/features/hardening/plan.js'
+import { takeoverStage } from '../../src/features/takeover/plan.js'
 import type { Cluster, MachineSpec, Role } from '../../src/model/cluster.js'
-import { addonStage } from '../../src/plan/addon-phases.js'
+import { registrationStage } from '../../src/operate/reconcile/deleted-nodes.js'
 import { expand, inOrder } from '../../src/plan/expand.js'
-import { hardeningStage } from '../../src/plan/hardening-phases.js'
 import { leaveStage } from '../../src/plan/leave-phases.js'
 import { phaseIds } from '../../src/plan/phase-ids.js'
-import { bootstrap, imagesStage, labStage } from '../../src/plan/phases.js'
+import { imagesStage, labStage } from '../../src/plan/phases.js'
 import { recoveryStages } from '../../src/plan/recovery-phases.js'
 import { removalStages } from '../../src/plan/removal-phases.js'
 import { followStages, restoreStages } from '../../src/plan/restore-phases.js'
-import { takeoverStage } from '../../src/plan/takeover-phases.js'
 import { demo } from '../demo.js'
+import { bootstrap } from './bootstrap.js'
 
 const machine = (name: string, i: number, ...roles: Role[]): MachineSpec => ({ name, address: `10.99.0.${i}`, roles })
 const cluster = (machines: MachineSpec[], rest: Partial<Cluster> = {}): Cluster => ({ ...demo, machines, ...rest })
@@ -76,6 +78,7 @@ describe('expand', () => {
       labStage,
       imagesStage,
       addonStage,
+      registrationStage,
       hardeningStage(stacked),
       leaveStage(stacked, []),
       bootstrap,

@@ -2,8 +2,8 @@ import { expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { expand } from '../../src/plan/expand.js'
 import { leaveStage } from '../../src/plan/leave-phases.js'
-import { bootstrap } from '../../src/plan/phases.js'
 import { rollOut } from '../../src/plan/rollout.js'
+import { bootstrap } from './bootstrap.js'
 
 it('removes machines before the others delete their routes, and checks the others only after that', () => {
   const all = defaultCluster()

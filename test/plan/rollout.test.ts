@@ -4,9 +4,8 @@ import { defaultCluster } from '../../src/config/init.js'
 import { type Cluster, controlPlanes, type Role } from '../../src/model/cluster.js'
 import { expand, type Slot } from '../../src/plan/expand.js'
 import { stayingClaims } from '../../src/plan/leave-phases.js'
-import { servicesFirst } from '../../src/plan/older-version.js'
-import { bootstrap } from '../../src/plan/phases.js'
 import { rollOut, type Serving, withRunningNodes } from '../../src/plan/rollout.js'
+import { bootstrap } from './bootstrap.js'
 
 const cluster = defaultCluster()
 const slots = expand(cluster, bootstrap)
@@ -189,7 +188,7 @@ describe('a change of a cluster in service', () => {
   })
 
   it('changes kube-proxy and the kubelets before the API servers in a downgrade', () => {
-    const reordered = expand(cluster, servicesFirst(bootstrap))
+    const reordered = expand(cluster, bootstrap, { isDowngrade: true })
     const interrupts = new Set(['cp-1', 'cp-2', 'cp-3', 'w-1', 'w-2'].map((name) => `machines/install/${name}`))
     const { slots: ordered, batches } = rollOut(cluster, reordered, { ...nobody, interrupts, nodesFirst: true })
     expect(batches.map((batch) => batch.machines)).toEqual([['w-1'], ['w-2'], ['cp-1'], ['cp-2'], ['cp-3']])
@@ -212,7 +211,7 @@ describe('a change of a cluster in service', () => {
     for (const name of ['e-1', 'g-1']) expect(before(up, `nodes/drain/${name}`)).toContain('hosted/version')
     // The images are on all machines of both clusters before the first pod is replaced.
     for (const id of ['hosted/images', 'machines/upload/e-1', 'machines/upload/g-1']) expect(before(up, 'hosted/version')).toContain(id)
-    const back = rollOut(guest, expand(guest, servicesFirst(bootstrap)), { ...nobody, interrupts, nodesFirst: true }).slots
+    const back = rollOut(guest, expand(guest, bootstrap, { isDowngrade: true }), { ...nobody, interrupts, nodesFirst: true }).slots
     for (const id of ['cluster/objects', 'worker/start/e-1', 'worker/start/g-1']) expect(before(back, 'hosted/version')).toContain(id)
     expect(before(back, 'hosted/declare')).toContain('hosted/version')
   })

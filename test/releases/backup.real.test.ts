@@ -5,13 +5,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { compareContent } from '../../src/backup/compare-content.js'
 import { decrypterFor } from '../../src/backup/keys.js'
 import { type Unpacked, unpack } from '../../src/backup/unpack.js'
+import { releasesRecord } from '../../src/features/addons/steps/releases.js'
+import { reconcileBuiltIn, reconcileManifests } from '../../src/features/addons/steps/sets.js'
+import { encryptionName, parseEncryption, renderEncryptionConfig } from '../../src/features/encryption/render.js'
 import { runProcess } from '../../src/machine/process.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import type { Effects } from '../../src/model/plan.js'
 import { clusterIn } from '../../src/operate/state/saved-cluster.js'
-import { encryptionName, parseEncryption, renderEncryptionConfig } from '../../src/render/encryption.js'
-import { releasesRecord } from '../../src/steps/addons/releases.js'
-import { reconcileBuiltIn, reconcileManifests } from '../../src/steps/addons/sets.js'
 import { clusterSet, declareObjects } from '../../src/steps/cluster.js'
 import { readRecord } from '../../src/steps/edits/object-record.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
@@ -90,6 +90,7 @@ describe.skipIf(!etcd || !apiServer)('the backup of feb05c69, in a real etcd and
   it('has the record of the built-in add-ons, so they can be switched off', async () => {
     const seen = await reconcileBuiltIn.observe(contextWith([], { metrics: { enabled: false } }), '')
     expect(deleted(seen)).toContain('ServiceAccount kube-system/quorate-metrics')
+    expect(seen.losses).toEqual([])
   })
 
   it('has the record of its chart', async () => {

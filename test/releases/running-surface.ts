@@ -29,7 +29,7 @@ const exporterMetrics = async (root: string): Promise<string[]> => {
 
 /** The ports of the scrape configuration, and the labels that it gives to all metrics of a target. */
 const scrapeJobs = async (root: string): Promise<string[]> => {
-  const files = ['src/monitoring/prometheus.ts', 'test/demo.ts']
+  const files = ['src/features/metrics/monitoring/prometheus.ts', 'test/demo.ts']
   const [{ prometheusConfig }, { demo }] = await Promise.all(files.map((file) => import(join(root, file))))
   return prometheusConfig({ ...demo, metrics: { enabled: true } }, 'localhost:8407')
     .scrape_configs.flatMap(({ static_configs }) => static_configs)

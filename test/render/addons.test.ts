@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { builtInObjects } from '../../src/render/addons/built-in.js'
+import { builtInObjects } from '../../src/features/addons/render/built-in.js'
 import { demo } from '../demo.js'
 
 const node = (n, more = {}) => ({ name: `m-${n}`, address: `10.99.0.2${n}`, roles: ['control-plane', 'etcd', 'worker'], ...more })

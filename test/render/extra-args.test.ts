@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { parseAllDocuments } from 'yaml'
-import { hostedCommand } from '../../src/render/hosted-flags.js'
+import { hostedCommand } from '../../src/features/hosted/render/flags.js'
 import { renderKubeadmConfig } from '../../src/render/kubeadm.js'
 import { fast, named, stacked } from './clusters.js'
 

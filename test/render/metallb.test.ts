@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { KubernetesObject } from '../../src/client/kubernetes-object.js'
-import { metallbObjects } from '../../src/render/addons/metallb.js'
+import { metallbObjects } from '../../src/features/addons/render/metallb.js'
 import { clusterObjects } from '../../src/render/addons.js'
 import { pooled } from '../check/support/healthy.js'
 import { demo } from '../demo.js'

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest'
+import { builtInObjects } from '../../src/features/addons/render/built-in.js'
+import { scrapeTargets } from '../../src/features/metrics/model.js'
+import { metricsFiles, metricsPaths } from '../../src/features/metrics/render/services.js'
 import type { Cluster } from '../../src/model/cluster.js'
-import { scrapeTargets } from '../../src/model/metrics.js'
 import { portsOn } from '../../src/preflight/ports.js'
-import { builtInObjects } from '../../src/render/addons/built-in.js'
 import { renderEtcdConfig } from '../../src/render/etcd.js'
 import { morePorts } from '../../src/render/firewall-ports.js'
 import { machineFiles } from '../../src/render/machine-files.js'
-import { metricsFiles, metricsPaths } from '../../src/render/metrics.js'
 import { colocated, externalEtcd, fast, named, stacked } from './clusters.js'
 
 const on = { metrics: { enabled: true } }

@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
+import { unreadyAddons } from '../../src/features/addons/observe.js'
+import { builtInObjects } from '../../src/features/addons/render/built-in.js'
+import { reconcileBuiltIn, reconcileManifests } from '../../src/features/addons/steps/sets.js'
 import { nodes } from '../../src/model/cluster.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { unreadyAddons } from '../../src/observe/addons.js'
-import { builtInObjects } from '../../src/render/addons/built-in.js'
-import { reconcileBuiltIn, reconcileManifests } from '../../src/steps/addons/sets.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 import { contextOn, failureOf, objects } from './support/addons.js'
@@ -79,6 +79,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())('add-ons in a real API serv
     await apply(withObjects(all))
     await server.client.create(widget('theirs', 'full'))
     expect((await plan(ctx(undefined))).losses.map(({ application, problem }) => `${application}: ${problem.data.what}`)).toEqual([
+      'Widget default/w: any data that this kind stands for',
       'PersistentVolumeClaim default/data: its volume',
       'CustomResourceDefinition widgets.example.com: all objects of this kind',
       'Namespace full: everything in it, such as Widget theirs',

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
-import { unsafeEncryption } from '../../src/steps/static-pods/encryption.js'
+import { unsafeEncryption } from '../../src/features/encryption/steps/unsafe-change.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 import { stacked } from '../render/clusters.js'
 

@@ -45,6 +45,11 @@ it('releases the pods of a host that does not answer', async () => {
   expect(fenced()).toBe(true)
 })
 
+it('names a pod that the scheduler can place on the dead machine again', async () => {
+  for (const pod of model.pods.values()) pod.spec.tolerations = [{ operator: 'Exists' }]
+  expect(await fence(ctx, 'w-1')).toMatchObject({ returning: ['default/db-1'] })
+})
+
 it('refuses a host that answers', async () => {
   output = () => ''
   await expect(fence(ctx, 'w-1')).rejects.toMatchObject({ problem: { code: 'Q4310' } })

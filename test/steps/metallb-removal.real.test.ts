@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { withSwitchedOff } from '../../src/features/addons/steps/switched-off.js'
 import { fakeFleet } from '../../src/machine/fake.js'
 import { declareObjects } from '../../src/steps/cluster.js'
-import { withSwitchedOff } from '../../src/steps/switched-off.js'
 import { pooled } from '../check/support/healthy.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'

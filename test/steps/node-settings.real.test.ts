@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import { withSwitchedOff } from '../../src/features/addons/steps/switched-off.js'
 import { runProcess } from '../../src/machine/process.js'
 import type { Cluster, MachineSpec } from '../../src/model/cluster.js'
 import { declareObjects } from '../../src/steps/cluster.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { nodeOfNextHost } from '../../src/steps/node-settings.js'
 import { declareNodes, withDeclaredNode } from '../../src/steps/nodes.js'
-import { withSwitchedOff } from '../../src/steps/switched-off.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 import { mayMount } from '../machine/may-mount.js'
@@ -133,6 +133,42 @@ describe.skipIf(!etcdPath || !serverPath)('settings of nodes in a real API serve
     expect(await taints()).toEqual([])
     await declare(withWorker(evicting), { acceptLoss: true })
     expect(await lost(evicting)).toEqual([])
+  })
+
+  it('names the DaemonSets that no longer select a node with other labels', async () => {
+    await declare(withWorker({ labels: { tier: 'db' } }))
+    const requiring = (expression) => ({
+      affinity: {
+        nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [{ matchExpressions: [expression] }] } },
+      },
+    })
+    const placements = {
+      affinity: requiring({ key: 'tier', operator: 'In', values: ['db', 'cache'] }),
+      exclusion: requiring({ key: 'edge', operator: 'DoesNotExist' }),
+      selector: { nodeSelector: { tier: 'db' } },
+    }
+    for (const [name, placement] of Object.entries(placements)) {
+      const [type, metadata] = [
+        { apiVersion: 'apps/v1', kind: 'DaemonSet' },
+        { name, namespace: 'default' },
+      ]
+      const containers = [{ name, image: 'none' }]
+      const template = { metadata: { labels: { name } }, spec: { ...placement, containers } }
+      const owner = await server.client.create({ ...type, metadata, spec: { selector: { matchLabels: { name } }, template } })
+      const ownerReferences = [{ ...type, name, uid: owner.metadata.uid, controller: true }]
+      await server.client.create({
+        apiVersion: 'v1',
+        kind: 'Pod',
+        metadata: { ...metadata, ownerReferences },
+        spec: { nodeName: 'w-2', containers },
+      })
+    }
+    const lost = async (labels) =>
+      ((await observe(withWorker({ labels }))).losses ?? []).map(({ application }) => application.split('/')[1])
+    expect(await lost({})).toEqual(['affinity', 'selector'])
+    expect(await lost({ tier: 'cache' })).toEqual(['selector'])
+    expect(await lost({ tier: 'db', edge: 'yes' })).toEqual(['exclusion'])
+    expect(await lost({ tier: 'db', disk: 'ssd' })).toEqual([])
   })
 
   it('removes CoreDNS only with --accept-loss, and leaves a replacement alone', async () => {

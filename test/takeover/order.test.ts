@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
+import { takeoverStage } from '../../src/features/takeover/plan.js'
 import { expand, type Slot } from '../../src/plan/expand.js'
-import { bootstrap } from '../../src/plan/phases.js'
 import { rollOut } from '../../src/plan/rollout.js'
-import { withTakeover } from '../../src/plan/takeover-phases.js'
+import { bootstrap } from '../plan/bootstrap.js'
 import { adopted } from './clusters.js'
 
 const names = adopted.machines.map(({ name }) => name)
@@ -15,7 +15,7 @@ const before = (all: readonly Slot[], id: string, found = new Set<string>()): Se
 
 const ordered = (cluster, needs): Slot[] => {
   const interrupts = new Set(names.map((name) => `machines/configure/${name}`))
-  const slots = expand(cluster, withTakeover(bootstrap, { ...nothing, ...needs }))
+  const slots = expand(cluster, [takeoverStage({ ...nothing, ...needs }), ...bootstrap])
   return rollOut(cluster, slots, { interrupts, impaired: [], leads: [], newEntry: false, movedMembers: [] }).slots
 }
 
@@ -50,7 +50,7 @@ it('starts a new load balancer only when the API server beside it has released t
 })
 
 it('adds no step and no dependency to any other cluster', () => {
-  expect(expand(adopted, withTakeover(bootstrap, nothing))).toEqual(expand(adopted, bootstrap))
+  expect(expand(adopted, [takeoverStage(nothing), ...bootstrap])).toEqual(expand(adopted, bootstrap))
 })
 
 it('gives a running API server its new names before any load balancer leads to it', () => {

@@ -3,11 +3,11 @@ import { timingOf } from '../../src/config/timing.js'
 import { pick } from '../../src/machine/ssh-fleet.js'
 import { evictionBytes } from '../../src/operate/reconcile/eviction.js'
 import { expand } from '../../src/plan/expand.js'
-import { bootstrap } from '../../src/plan/phases.js'
 import { rollOut } from '../../src/plan/rollout.js'
 import { clusterObjects } from '../../src/render/addons.js'
 import { machineFiles } from '../../src/render/machine-files.js'
 import { declareNodes } from '../../src/steps/nodes.js'
+import { bootstrap } from '../plan/bootstrap.js'
 import { adopted, keep, released } from './clusters.js'
 
 const textOf = (cluster): string =>

@@ -58,10 +58,8 @@ group('a cluster file with Pacemaker', () => {
   })
 
   it('does not survive a zone with the majority, which keepalived does', () => {
-    expect(found({ zones: 'aab' })).toEqual([
-      expect.stringMatching(/^warning Q1673 spec.machines\[4\].zone: 2 of 3 balancers are in zone a/),
-    ])
-    expect(survivesLoss(clusterOf({ zones: 'aab' }), 'zone').loses).toEqual([{ name: 'a', what: expect.stringMatching(/1 of 3 are left/) }])
+    expect(found({ zones: 'aab' })).toEqual([expect.stringMatching(/^warning Q1673 spec.machines\[4\].zone: zone a has 2 of 3 balancers/)])
+    expect(survivesLoss(clusterOf({ zones: 'aab' }), 'zone').loses).toEqual([{ name: 'a', what: expect.stringMatching(/1 of 3 left/) }])
     expect(survivesLoss(clusterOf({ zones: 'aab' }), 'machine').survives).toBe(true)
     expect(found({ zones: 'aab', kind: 'haproxy-keepalived' })).toEqual([])
     expect(survivesLoss(clusterOf({ zones: 'aab', kind: 'haproxy-keepalived' }), 'zone').survives).toBe(true)

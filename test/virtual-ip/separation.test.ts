@@ -6,9 +6,9 @@ const src = resolve(import.meta.dirname, '../../src')
 
 /** The managers, the values of `spec.balancer`, and code about the programs on other people's hosts. */
 const mayAsk =
-  /^(virtual-ip|doctor|discover|adopt)\/|^(model\/(cluster|proxy|survey|observation)|config\/defaults|operate\/reconcile\/observed-files|steps\/balancer-takeover)\.ts$/
+  /^(virtual-ip|doctor|discover|features\/takeover\/adopt)\/|^(model\/(cluster|proxy|survey|observation)|config\/defaults|operate\/reconcile\/observed-files|features\/takeover\/steps\/balancers)\.ts$/
 /** Texts for users, and a unit whose `Before=` is the same in all clusters. */
-const mayName = /^(model\/codes|cli\/commands)\/|^(config\/(init|v1alpha1)|render\/routes)\.ts$/
+const mayName = /^(model\/codes|cli\/commands)\/|^features\/\w+\/problems\.ts$|^(config\/(init|v1alpha1)|render\/routes)\.ts$/
 
 const names = /keepalived|pacemaker|corosync/i
 const questions = [

@@ -1,5 +1,5 @@
+import { isHardened } from '../../features/hardening/model.js'
 import type { Cluster } from '../../model/cluster.js'
-import { isHardened } from '../../model/hardened.js'
 import type { CisFacts } from '../../observe/cis/facts.js'
 import type { CisStatus, Control, Evidence } from './control.js'
 import { access } from './controls/access.js'

@@ -14,19 +14,18 @@ export const configExplain = defineCommand({
   exits: [0],
   run: async (given, context) => {
     const rows = await (await context.load.config()).fields()
-    const asked = given.args[0]?.replace(/^\./, '').replace(/\[\d*\]/g, '[]')
-    const matches = asked
-      ? rows.filter((row) => row.path === asked || row.path.startsWith(`${asked}.`) || row.path.startsWith(`${asked}[]`))
-      : rows
+    const { plainPath } = await import('../../config/fields.js')
+    const asked = plainPath(given.args[0]).replace(/^\./, '')
+    const matches = asked ? rows.filter((row) => `${plainPath(row.path)}.`.startsWith(`${asked}.`)) : rows
     if (matches.length === 0) {
       const near = nearestWord(
-        asked ?? '',
-        rows.map((row) => row.path),
+        asked,
+        rows.map((row) => plainPath(row.path)),
       )
       const remedy = near ? `did you mean ${near}?` : 'quorate config explain lists all fields'
       throw problemError('invalid-usage', { command: 'config explain', what: `the cluster file has no field ${asked}`, remedy })
     }
-    const one = matches.find((row) => row.path === asked)
+    const one = matches.find((row) => plainPath(row.path) === asked)
     const paint = context.outPalette
     if (one)
       context.out.write(

@@ -13,7 +13,11 @@ const etcdTexts: Record<Topology, string> = {
 /** What a valid cluster consists of and which losses it survives. */
 const clusterLines = (cluster: Cluster, topology: Topology, survives: readonly Survival[]): string => {
   const plane = cluster.hosted ? `control plane in ${cluster.hosted.host.name}` : cluster.balancer
-  const lines = [`cluster/${cluster.name} valid: ${cluster.machines.length} machines, ${etcdTexts[topology]}, ${plane}`]
+  const machines = cluster.machines.length === 1 ? '1 machine' : `${cluster.machines.length} machines`
+  const etcd = cluster.machines.some(({ etcdService }) => etcdService)
+    ? 'etcd on control planes and separate machines'
+    : etcdTexts[topology]
+  const lines = [`cluster/${cluster.name} valid: ${machines}, ${etcd}, ${plane}`]
   // Without zones in the file, the result for zones is omitted.
   for (const { unit, survives: yes, loses } of survives.filter((one) => one.unit === 'machine' || cluster.machines.some((m) => m.zone))) {
     const why = loses.map(({ name, what }) => `${name} (${what})`).join(', ')

@@ -39,6 +39,10 @@ export const machineFence = defineCommand({
     const lines = [
       `${machine} is fenced. Released pods: ${released.pods.join(', ') || 'none'}. Detached volumes: ${released.volumes.join(', ') || 'none'}`,
       ...released.waiting.map((pod) => `${pod} cannot start elsewhere, because its volume is on ${machine}`),
+      ...(released.returning ?? []).map(
+        (pod) =>
+          `${pod} tolerates all taints of ${machine}, so its successor can be placed there again and stay Pending. Narrow its tolerations, or run: quorate machine remove ${machine}`,
+      ),
       `When it runs again: quorate machine uncordon ${machine}`,
     ]
     context.out.write(`${lines.join('\n')}\n`)

@@ -1,4 +1,4 @@
-import { keepsPrograms } from '../../model/kept.js'
+import { keepsPrograms } from '../../features/takeover/model.js'
 import { duration, durationRange } from '../duration.js'
 import { cutTo, padTo, widthOf } from '../style.js'
 import type { ApplyResult, BudgetRow } from '../verbs.js'

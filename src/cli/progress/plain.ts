@@ -8,12 +8,16 @@ import { emptyRun, stepWord, takeEvent } from './state.js'
 import { lastingLines } from './words.js'
 
 const quietMs = 10_000
+/** After this time without a line, the log says what is still running. */
+const silenceMs = 60_000
 
 /** One line for each important event, with the time since the start: for logs, pipes and continuous integration. */
 export const plainProgress = (verb: string, err: Sink, look: Look, nowMs: () => number): Progress => {
   const state = emptyRun(verb, nowMs())
   const reportedMs = new Map<string, number>()
+  let saidMs = state.nowMs
   const say = (text: string) => {
+    saidMs = state.nowMs
     const stamp = `${(Math.max(0, state.nowMs - state.startedMs) / 1000).toFixed(1)}s`.padStart(7)
     err.write(`${look.paint.dim(stamp)}  ${text}\n`)
   }
@@ -23,6 +27,17 @@ export const plainProgress = (verb: string, err: Sink, look: Look, nowMs: () => 
     reportedMs.set(key, state.nowMs)
     return false
   }
+  const remind = (): void => {
+    if (nowMs() - saidMs < silenceMs) return
+    state.nowMs = nowMs()
+    // Work outside of the steps has no event for its end.
+    const open = [...state.running.values()].filter(({ step, title }) => title !== step)
+    for (const { machine, title, startedMs, amount } of open.slice(0, 5)) {
+      const note = amount?.note ? ` (${amount.note})` : ''
+      say(`${machine ? `${machine}: ` : ''}not done after ${duration(state.nowMs - startedMs)}: ${title}${note}`)
+    }
+  }
+  const timer = setInterval(remind, quietMs).unref()
   return {
     take: (event: Event) => {
       takeEvent(state, event)
@@ -44,6 +59,6 @@ export const plainProgress = (verb: string, err: Sink, look: Look, nowMs: () => 
         for (const line of lastingLines(event, look.glyphs, look.paint, title)) say(line)
       }
     },
-    close: () => {},
+    close: () => clearInterval(timer),
   }
 }

@@ -4,7 +4,8 @@ import { machinePath, type Rule, type Subject } from './rule.js'
 
 /** Why a text is not an address, for the end of a sentence; '' if that is obvious. */
 export const addressFault = (text: string): string => {
-  if (text.includes(':')) return ' (IPv6 is not supported)'
+  if (/:[0-9a-f]*:/i.test(text)) return ' (IPv6 is not supported)'
+  if (/[:@]/.test(text)) return ' (write only the address; a user and a port have fields of their own)'
   if (text.includes('/')) return ' (remove the prefix length)'
   if (/^\d+(\.\d+){3}$/.test(text))
     return text.split('.').some((part) => Number(part) > 255) ? ' (a number is larger than 255)' : ' (a leading zero)'

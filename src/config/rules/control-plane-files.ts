@@ -8,6 +8,7 @@ import { readOrEmpty } from '../local-files.js'
 import { parsePatchName } from '../patch-name.js'
 import { locator } from '../positions.js'
 import { fileFault } from './files.js'
+import { issuerPattern, issuerRule } from './oidc.js'
 import type { Rule } from './rule.js'
 
 const ofKind = (kind: string, shape: z.ZodRawShape = {}): z.ZodType =>
@@ -21,6 +22,8 @@ const anonymous = z
       enabled && (conditions.length === 0 || probed.every((one) => conditions.some(({ path }) => path === one))),
     'the kubelet and the load balancers request /livez and /readyz without credentials; set enabled: true, with these paths as conditions',
   )
+
+const jwt = z.array(z.looseObject({ issuer: z.looseObject({ url: z.string().regex(issuerPattern, issuerRule) }) }))
 
 const key = z.strictObject({ name: z.string(), secret: z.base64() })
 const keys = z.strictObject({ keys: z.array(key).min(1) })
@@ -41,7 +44,7 @@ const schemaOf = (flag: string, { hosted }: Cluster): z.ZodType | undefined =>
     'admission-control-config-file': ofKind('AdmissionConfiguration'),
     'audit-policy-file': ofKind('Policy', { rules: z.array(auditRule).min(1) }),
     'audit-webhook-config-file': kubeconfig,
-    'authentication-config': ofKind('AuthenticationConfiguration', { anonymous: anonymous.optional() }),
+    'authentication-config': ofKind('AuthenticationConfiguration', { anonymous: anonymous.optional(), jwt: jwt.nullish() }),
     'authentication-token-webhook-config-file': kubeconfig,
     'authorization-config': ofKind('AuthorizationConfiguration', {
       authorizers: z

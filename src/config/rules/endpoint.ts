@@ -2,6 +2,7 @@ import { parseAddress, parseCidr, within } from '../../base/ipv4.js'
 import { type Cluster, controlPlanes, entriesOf, hasVirtualIp, type MachineSpec, nodeLocalAddress, sameEntry } from '../../model/cluster.js'
 import { usesRouterIds } from '../../virtual-ip/managers.js'
 import { doubtful, type FieldPath, type Finding, pathText, wrong } from '../finding.js'
+import { endpointFields } from '../foreign-words.js'
 import { addressFault, derivedHint, unusable } from './addresses.js'
 import type { Rule } from './rule.js'
 
@@ -31,12 +32,17 @@ export const endpointAddress: Rule = ({ cluster, wire }) =>
   addressesIn(cluster).flatMap(({ address, path }): Finding[] => {
     if (path === addressPath && wire.spec.endpoint.address === undefined) return []
     const [field, n] = [pathText(path), parseAddress(address)]
-    const fault = addressFault(address) || (/[a-z]/i.test(address) ? ' (a DNS name belongs in spec.endpoint.name)' : '')
+    const fields = address.includes(':') && endpointFields(address)
+    const fault = fields
+      ? ` (write ${fields})`
+      : addressFault(address) || (/[a-z]/i.test(address) ? ' (a DNS name belongs in spec.endpoint.name)' : '')
     if (n === undefined) return [wrong('invalid-address', path, { field, found: address, why: fault })]
     const subnet = cluster.network.machineSubnet
     const why = unusable(n, subnet)
     return why ? [wrong('unusable-address', path, { field, address, why, subnet })] : []
   })
+
+export const withoutAddress = "If you have none, set spec.balancer to node-local and use a control plane's address"
 
 /** The endpoint can be a machine's own address only with node-local balancers. */
 export const endpointIsNoMachine: Rule = ({ cluster }) => {
@@ -47,7 +53,8 @@ export const endpointIsNoMachine: Rule = ({ cluster }) => {
       : `choose a free address in ${cluster.network.machineSubnet}`
   return addressesIn(cluster).flatMap(({ address, path }) => {
     const owner = ownerOf(cluster, address)
-    return owner ? [wrong('endpoint-is-machine-address', path, { address, machine: owner.name, what })] : []
+    const otherwise = path === addressPath ? `. ${withoutAddress}` : ''
+    return owner ? [wrong('endpoint-is-machine-address', path, { address, machine: owner.name, what: what + otherwise })] : []
   })
 }
 

@@ -67,11 +67,22 @@ const secretFault = (path: string): string | undefined => {
   return id && secret ? undefined : 'the section [default] has no aws_access_key_id and aws_secret_access_key'
 }
 
+/** kubectl also takes a URL or a folder. The loader has made a path of a URL. */
+export const manifestFile = (field: FieldPath, path: string): Finding[] => {
+  const instead = (found: string, about: string): Finding[] => [
+    wrong('wrong-type', field, { field: pathText(field), expected: 'the path of a YAML or JSON file with objects', found, about }),
+  ]
+  if (/\/(https?|oci):\//.test(path)) return instead('a URL', 'download it first')
+  if (existsSync(`${path}/.`)) return instead('a folder', 'name its files, or save the output of kubectl kustomize')
+  if (fileFault(path)) return named(field, path)
+  return readFileSync(path, 'utf8').trim() === '' ? instead('an empty file', 'fill this one, or remove the entry') : []
+}
+
 export const networkManifest: Rule = ({ cluster: { network } }) => {
   if (network.plugin.kind !== 'manifest') return []
   const { path, text } = network.plugin
   const field: FieldPath = ['spec', 'network', 'plugin', 'manifest']
-  const unreadable = named(field, path)
+  const unreadable = manifestFile(field, path)
   if (unreadable.length > 0) return unreadable
   try {
     manifestObjects(text)

@@ -1,4 +1,4 @@
-import { needsKeptProxy } from '../../model/kept.js'
+import { needsKeptProxy } from '../../features/takeover/model.js'
 import { hasCoredns, hasKubeProxy } from '../../model/node.js'
 import { badValue, withoutEffect } from './components.js'
 import { machinePath, type Rule } from './rule.js'

@@ -1,4 +1,4 @@
-import { isHardened, ownApiFlags, ownAuthentication } from '../../model/hardened.js'
+import { isHardened, ownApiFlags, ownAuthentication } from '../../features/hardening/model.js'
 import { doubtful, wrong } from '../finding.js'
 import type { Rule } from './rule.js'
 

@@ -62,6 +62,9 @@ export const podBlocks: Rule = ({ cluster }) => {
     name: first.name,
     machineSubnet: cluster.network.machineSubnet,
     block: podCidrOf(cluster, first),
+    size: 24,
+    why: `its position in ${cluster.network.machineSubnet} requires ${podCidrOf(cluster, first)}`,
+    instead: 'set a smaller spec.network.machineSubnet',
     length: Math.max(0, machines.length - 8),
   }
   return [wrong('pod-subnet-too-small', pathOf('podSubnet'), data)]

@@ -11,11 +11,12 @@ depends. The component checks the rest when it starts. If it fails then, it gets
     exit: 2,
   },
   'unusable-control-plane-setting': {
-    title: 'File or patch cannot be used',
+    title: 'Flag, file or patch cannot be used',
     message: '{field} cannot be used',
     remedy: '{reason}',
     explain: `Files are copied to /etc/kubernetes/quorate on each control plane, so their names must differ. Patches have the names
-that kubeadm requires, and change only static pods.`,
+that kubeadm requires, and change only static pods. Components of Kubernetes do not start with a feature gate that their
+version no longer has, and the API server does not start with invalid flags for OIDC.`,
     exit: 2,
   },
   'health-checks-need-anonymous': {
@@ -68,19 +69,6 @@ version that the cluster will run, so a flag that a new version has removed stop
     explain: 'A lower quota must leave a fifth of its space free. Without the flag, the quota is 4 GiB.',
     exit: 2,
   },
-  'encryption-change-unsafe': {
-    title: 'Data would become unreadable',
-    message: 'with the new encryption configuration, {reason}',
-    remedy: '{next}',
-    explain: `The first provider of a resource encrypts, and all of them decrypt. Without a configuration, there is only identity.
-API servers restart one after another, so change the provider or key in separate steps, and apply each:
-
-  1. Add the new one after the present one.
-  2. Move the new one to the first place.
-  3. Write all objects again: quorate kubectl get secrets -A -o json | quorate kubectl replace -f -
-  4. Remove the previous one. If only identity is left, you can remove the file.`,
-    exit: 2,
-  },
   'backup-needs-keys': {
     title: 'Backup needs other encryption keys',
     message: 'the data of the backup may need {keys}, which {path} does not have',
@@ -106,13 +94,6 @@ and the member waits for the disk instead of using the root file system.`,
     explain: `A member that was running when the disk was mounted still uses the hidden files. After its next restart, it would find
 no data. The hidden data is unchanged.`,
     exit: 1,
-  },
-  'hosted-files-with-version': {
-    title: 'New files together with a new version',
-    message: 'a hosted control plane cannot get {names} and another version of Kubernetes in one change',
-    remedy: 'apply the file with version {version} first, then change the version',
-    explain: 'The pods get their new version and flags first, so they would not find the files. Nothing was changed.',
-    exit: 2,
   },
   'patch-rejected': {
     title: 'kubeadm cannot apply a patch',

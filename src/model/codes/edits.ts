@@ -35,6 +35,9 @@ machine that the warning names. This happens once.`,
 gets its previous files back, and the change stops before the next machine. Machines that were changed earlier keep the
 new files. Certificates, keys and programs are never taken back.
 
+The kubelet and containerd are healthy only if the node would survive a reboot, a new pod works there, and its
+applications are ready again. With --accept-loss, the applications do not count.
+
 A drop-in of your own can conflict with a new file. To list all files of a unit:
   quorate ssh MACHINE -- systemctl cat UNIT`,
     exit: 1,

@@ -94,14 +94,6 @@ prove to the remaining hosts that they belong to this cluster. With --gone, it a
 cluster with the same name can be created.`,
     exit: 1,
   },
-  'hosts-have-hosted-clusters': {
-    title: 'Cluster hosts other control planes',
-    message: 'control planes of other clusters run in {cluster}: {guests}',
-    remedy: 'remove these clusters first: quorate leave NAME',
-    explain: `The API servers of these clusters are pods of this one. Without it, nobody could operate them any more. Nothing was
-changed.`,
-    exit: 1,
-  },
   'field-cannot-change': {
     title: 'Field cannot change',
     message: '{field} of a running cluster cannot change from {was} to {now}',

@@ -66,22 +66,6 @@ limits itself, but it may lack permission inside a container.`,
 removed nothing that it uses. When the disk answers, quorate down removes the rest.`,
     exit: 1,
   },
-  'host-cluster-lab-missing': {
-    title: 'Lab of the host cluster not running',
-    message: 'the machines of {cluster} join the lab of its host cluster {host}, which is not running',
-    remedy: 'quorate up {file}',
-    explain: `The machines of a cluster with a hosted control plane use the network of the host cluster's lab. Start the
-host cluster first. Nothing was changed.`,
-    exit: 1,
-  },
-  'lab-has-hosted-clusters': {
-    title: 'Lab has hosted clusters',
-    message: '{cluster} hosts the control plane of {guests}, whose machines use its lab',
-    remedy: 'run quorate down {first} first, then this command again',
-    explain: `The API servers of a hosted cluster run in this cluster, and its machines use the network of this lab. Take
-the hosted clusters down first. Nothing was changed.`,
-    exit: 1,
-  },
   'lab-not-removed': {
     title: 'Lab not completely removed',
     message: 'the lab of {cluster} is removed except for: {what} ({reason})',

@@ -7,7 +7,7 @@ export const nodeCodes = {
     message: '{field} is {found}',
     remedy: 'write {expected}',
     explain: `Labels, taints and quantities have the same form as for kubectl. Name servers are addresses, because CoreDNS cannot
-resolve their names.`,
+resolve their names. maxPods should not exceed the addresses in a node's part of the pod subnet.`,
     exit: 2,
   },
   'setting-owned-by-quorate': {

@@ -282,48 +282,6 @@ than 80 % of the quota, so it will soon reject writes again. To see which object
   quorate kubectl get --raw /metrics | grep apiserver_resource_objects | sort -k2 -g | tail`,
     exit: 1,
   },
-  'host-cluster-unreachable': {
-    title: 'Host cluster unreachable',
-    message: 'no API server of the host cluster {host} answered /readyz within {seconds} s',
-    remedy: 'start the host cluster first: quorate status {host}',
-    explain: `The control plane of this cluster runs as pods in the host cluster, so quorate cannot change it while the
-host's API is down. API servers that already run continue. Nothing was changed.`,
-    exit: 1,
-  },
-  'host-cluster-keys-missing': {
-    title: 'No credentials for the host cluster',
-    message: 'this computer has no credentials for the host cluster {host}',
-    remedy: 'run quorate up {file}, or run this command on the computer that created the host cluster',
-    explain: `quorate creates the control plane through the API of the host cluster and needs its credentials. They are in
-the state directory on the computer that created it. Nothing was changed.`,
-    exit: 1,
-  },
-  'hosted-service-refused': {
-    title: 'Host cluster rejected the Service',
-    message: 'the host cluster {host} rejected the Service of the API servers: {message}',
-    remedy:
-      'choose another port or address in spec.controlPlane.hosted.service; kubectl get services -A in the host cluster shows those in use',
-    explain: `Only one Service can use a node port, and the port must be in the range that the host cluster's API servers
-allow. If you changed spec.network.nodePortRange in the host cluster file, apply that file first.`,
-    exit: 1,
-  },
-  'hosted-namespace-terminating': {
-    title: 'Previous control plane is still terminating',
-    message: 'the namespace {namespace} in {host} is still terminating after {seconds} s',
-    remedy: 'see what remains in the host cluster: kubectl get all,pdb,secrets -n {namespace}; then run the command again',
-    explain: `You took down a cluster with this name, and its pods in the host cluster have not stopped yet. Usually they
-run on a node that does not answer. Kubernetes accepts no new objects in a terminating namespace.`,
-    exit: 1,
-  },
-  'hosted-objects-left': {
-    title: 'Objects left in the host cluster',
-    message: 'could not remove all objects of {guest} from its host cluster {host}: {reason}',
-    remedy: 'if {host} is still in use, run there: kubectl delete namespace {namespace}',
-    explain: `A hosted control plane has a namespace in the host cluster, and the host's nodes have routes to its pods. If
-the host cluster or one of its nodes does not answer, they remain. They use memory and a node port. If you
-create a cluster with the same name again, it uses them.`,
-    exit: 1,
-  },
   'rollout-stopped': {
     title: 'Change stopped',
     message: '{machines} not changed; previous configuration still in use',

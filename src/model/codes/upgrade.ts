@@ -87,21 +87,6 @@ quorate init writes the newest version, so a new file for an older cluster needs
 also remove the line with kubernetesVersion: then the cluster keeps its version.`,
     exit: 2,
   },
-  'hosted-pods-not-replaced': {
-    title: 'Hosted control plane not upgraded',
-    message: 'no further pod of {component} in {host} became ready with {version} within {seconds} s: {reason}',
-    remedy: 'quorate check {host}, and repair what it reports. Then run the same command again',
-    explain: `An upgrade replaces the pods of a hosted control plane one after another. The next one is stopped only when the previous one is
-ready, so the other pods continue to serve.
-
-Common causes: the host cluster has fewer Ready nodes than replicas, so a pod stays Pending; the API server does not reach etcd;
-or the new version rejects one of your flags in controlPlane.extraArgs. The log of a pod shows the last two:
-
-  quorate kubectl --file HOST.yaml -- -n quorate-NAME logs deploy/kube-apiserver
-
-To return to the previous version, run quorate upgrade --back.`,
-    exit: 1,
-  },
   'packages-not-updated': {
     title: 'Packages of the load balancer not updated',
     message: 'apt could not update the load balancer on {machine}: {output}',

@@ -31,13 +31,15 @@ export interface Intent {
   confirmation?: { typed: string | undefined }
 }
 
-/** What a command would do. Neither function changes anything. */
+/** What a command would do. No function changes anything. */
 export interface Proposal<Options extends VerbOptions = VerbOptions> {
   intent: Intent
   /** The steps, with their differences and losses. */
   plan?: (context: Context<Options>) => Promise<Plan>
   /** Reasons against the command that only it can find. */
   examine?: (context: Context<Options>) => Promise<Problem[]>
+  /** After the work: warns of differences between the files and the cluster that the command has left alone. */
+  warnOfRest?: ((context: Context<Options>) => Promise<void>) | undefined
 }
 
 /** Result of a change, for its last event. */

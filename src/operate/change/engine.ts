@@ -2,7 +2,7 @@ import { plannedOutage } from '../../config/outage/planned.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Batch, Plan } from '../../model/plan.js'
 import { ProblemError, problem, problemError } from '../../model/problem.js'
-import { expand, type Slot } from '../../plan/expand.js'
+import { type Circumstances, expand, type Slot } from '../../plan/expand.js'
 import type { Stage } from '../../plan/phases.js'
 import { type RolloutBatch, rollOut, withRunningNodes } from '../../plan/rollout.js'
 import { planSteps, type RunOutcome, runSteps } from '../../run/runner.js'
@@ -16,7 +16,7 @@ import { withStages } from './stages.js'
 import { withoutGuesses } from './without-guesses.js'
 
 /** Phases and their work. Building a cluster is one tree; replacing a machine or restoring data are others. */
-export interface Tree {
+export interface Tree extends Circumstances {
   stages: readonly Stage[]
   /** Work by phase id. Phases that are not listed use steps/work.ts. */
   work: Readonly<Record<string, StepWork>>
@@ -58,7 +58,7 @@ const runningNodes = async ({ ctx }: Session, slots: readonly Slot[], machines: 
 /** First finds out what the change would interrupt. Only a cluster in service needs an order; otherwise all machines change at once. */
 const prepare = async (session: Session, tree: Tree): Promise<Prepared> => {
   const { cluster, ctx } = session
-  const slots = expand(cluster, tree.stages)
+  const slots = expand(cluster, tree.stages, tree)
   const steps = bind(session, tree, slots)
   const atOnce = { stages: tree.stages, steps, batches: [] }
   if (!(await ctx.inService())) return atOnce

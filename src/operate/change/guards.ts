@@ -1,3 +1,4 @@
+import { keptByOwner, unfinishedTakeover } from '../../features/takeover/operate/guards.js'
 import type { Plan } from '../../model/plan.js'
 import type { Problem } from '../../model/problem.js'
 import { foreignMachines, newerChange } from '../access/ownership.js'
@@ -7,7 +8,6 @@ import type { Intent } from './command.js'
 import { blockedSteps, lostFunctions, overwrittenEdits, unacceptedLosses, unhealthy } from './guards/effects.js'
 import { missingMachines, renamedHosts, silentNewHosts, wrongAddresses } from './guards/machines.js'
 import { otherVersion, unfinishedChange, unfinishedRestore } from './guards/records.js'
-import { keptByOwner, unfinishedTakeover } from './guards/takeover.js'
 import type { Identified } from './identify.js'
 
 /** A guard is a pure function that returns its reasons against a change. */

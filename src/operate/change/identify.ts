@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs'
+import { readTakeover, type Takeover } from '../../features/takeover/operate/record.js'
 import { pick } from '../../machine/ssh-fleet.js'
 import { type Cluster, sameMachine } from '../../model/cluster.js'
 import { askOwners, type Owners, ownAuthorities } from '../access/ownership.js'
@@ -6,7 +7,6 @@ import type { Target } from '../access/place.js'
 import { possibleFiles, readApplied, readIntended } from '../state/applied.js'
 import type { Applied } from '../state/change-record.js'
 import type { Place } from '../state/state.js'
-import { readTakeover, type Takeover } from '../state/takeover.js'
 import type { Intent } from './command.js'
 
 /** What this computer has recorded about a cluster, and what its machines say about themselves. */

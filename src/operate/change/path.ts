@@ -34,6 +34,7 @@ export const change = async <Result, Options extends ChangeOptions>(
       requireNone(refusalsOf(context.baseline, plan, options))
       warnOfBaseline(context, plan)
       const result = await command.run(context)
+      await command.warnOfRest?.(context)
       await compareWithBaseline(context, command.outcomeOf(result).checks)
       return result
     })

@@ -5,11 +5,14 @@ import { replaceFile } from '../../base/atomic-file.js'
 import { reasonOf } from '../../base/reason.js'
 import { toYaml } from '../../config/to-yaml.js'
 import { wayToNamed } from '../../discover/logins.js'
+import { adoptEncryption } from '../../features/encryption/pki.js'
+import { parseEncryption, readEncryption, sharedKeysPath, unencrypted } from '../../features/encryption/render.js'
+import { encryptsSecrets } from '../../features/hardening/model.js'
+import { type TakeoverRequest, takeOver } from '../../features/takeover/operate/take-over.js'
 import { controlDirOf } from '../../machine/control-dir.js'
 import type { Machine } from '../../machine/machine.js'
 import { sshMachineOf } from '../../machine/ssh-fleet.js'
 import type { Cluster, MachineSpec, SshAccess } from '../../model/cluster.js'
-import { encryptsSecrets } from '../../model/hardened.js'
 import { pkiDir } from '../../model/managed-file.js'
 import { problemError } from '../../model/problem.js'
 import {
@@ -20,11 +23,9 @@ import {
   readCertificate,
   replaceAuthorities,
 } from '../../pki/authorities.js'
-import { adoptEncryption } from '../../pki/encryption.js'
 import { openPki } from '../../pki/pki.js'
 import { endOutdatedRotation, isSuccessor, namesInRotation } from '../../pki/rotation.js'
 import { importLeaves } from '../../pki/share-leaves.js'
-import { parseEncryption, readEncryption, sharedKeysPath, unencrypted } from '../../render/encryption.js'
 import { userEndpointUrl } from '../../render/endpoint.js'
 import { sharedLeavesPath } from '../../render/identity.js'
 import { type Owner, ownerOf } from '../access/ownership.js'
@@ -34,7 +35,6 @@ import { changing } from '../change/locks.js'
 import type { ChangeOptions } from '../options.js'
 import { keepApplied, keepIntended } from '../state/applied.js'
 import { type StateDir, stateOf } from '../state/state.js'
-import { type TakeoverRequest, takeOver } from './take-over.js'
 
 export type AdoptRequest = TakeoverRequest
 

@@ -8,16 +8,18 @@ import type { ApplyResult } from '../reconcile/reconcile.js'
 
 export type { ApplyResult }
 
-const strictly = { requiresAddons: true }
-
 /** Creates the lab machines and builds the cluster on them. Runs only missing steps. Throws the refusals, or the problems of failed steps. */
 export const up = async (file: string | undefined, options: ApplyOptions): Promise<ApplyResult> => {
   const cluster = await (file === undefined ? fitBuiltIn(options.emit) : loadOrDefault(file, options.emit, 'lab'))
-  return change(applying('up', { file, version: 'newer', leaving: 'any' }, strictly), targetOf(cluster, 'lab'), options)
+  return change(applying('up', { file, version: 'newer', leaving: 'any' }, { addons: 'all' }), targetOf(cluster, 'lab'), options)
 }
 
 /** The same on existing hosts. */
 export const apply = async (file: string, options: ApplyOptions): Promise<ApplyResult> => {
   const target = targetOf(await loadOrDefault(file, options.emit, 'hosts'), 'hosts')
-  return change(applying('apply', { file, version: 'newer', leaving: options.removeMachines ? 'any' : [] }, strictly), target, options)
+  return change(
+    applying('apply', { file, version: 'newer', leaving: options.removeMachines ? 'any' : [] }, { addons: 'all' }),
+    target,
+    options,
+  )
 }

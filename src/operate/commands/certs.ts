@@ -9,6 +9,7 @@ import { findTarget, withReader } from '../access/target.js'
 import { change } from '../change/path.js'
 import type { ApplyOptions, VerbOptions } from '../options.js'
 import { applying } from '../reconcile/applying.js'
+import { isHalfApplied, withoutOtherEdits } from '../reconcile/other-edits.js'
 import type { ApplyResult } from '../reconcile/reconcile.js'
 import { renewOldAuthorities } from '../reconcile/renew-old-authorities.js'
 
@@ -67,11 +68,13 @@ export const listCertificates = (file: string | undefined, options: VerbOptions)
  * interruption, the next change of the cluster installs the rest.
  */
 export const renewCertificates = async (file: string | undefined, options: ApplyOptions): Promise<ApplyResult> => {
-  const apply = applying('certs renew', { file })
+  const found = await findTarget(file, options.emit)
+  const target = (await isHalfApplied(found)) ? found : await withoutOtherEdits(found, options.emit)
+  const apply = applying('certs renew', { file }, { inFile: target.cluster })
   const run: typeof apply.run = async (context) => {
     await renewOldAuthorities(context.target, lifetimes.warnAuthorityMs, options)
     await renewLeaves(context.target.state.pki, Date.now())
     return apply.run(context)
   }
-  return change({ ...apply, run }, await findTarget(file, options.emit), options)
+  return change({ ...apply, run }, target, options)
 }

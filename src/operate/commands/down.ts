@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs'
+import { removeHosted } from '../../features/hosted/operate/remove.js'
 import { labPaths } from '../../lab/paths.js'
 import { removeLab } from '../../lab/remove.js'
 import type { Emit } from '../../model/event.js'
@@ -6,7 +7,6 @@ import { loadOrDefault } from '../access/load.js'
 import { isPath } from '../access/target.js'
 import { changing } from '../change/locks.js'
 import type { ChangeOptions } from '../options.js'
-import { removeHosted } from '../reconcile/remove-hosted.js'
 import { stateRoot } from '../state/state.js'
 
 /**

@@ -8,6 +8,8 @@ import { findRecordedHost } from '../state/recorded-hosts.js'
 
 export interface EditedFile {
   cluster: Cluster
+  /** The cluster before the edit. */
+  inFile: Cluster
   /**
    * Writes the edited text atomically, once, and keeps mode and owner of the file, and a symbolic link to it. Does nothing if the text is
    * unchanged. Throws file-edited-meanwhile if the file has another text than before.
@@ -36,7 +38,8 @@ export const editClusterFile = async (
     })
   await refuseObservedName(file)
   const before = await read()
-  const text = edit(before, await load(before))
+  const inFile = await load(before)
+  const text = edit(before, inFile)
   const cluster = await load(text, explain)
   let isSaved = text === before
   const save = async (): Promise<void> => {
@@ -53,5 +56,5 @@ export const editClusterFile = async (
     })
     isSaved = true
   }
-  return { cluster, save }
+  return { cluster, inFile, save }
 }

@@ -1,6 +1,6 @@
 import { formatAddress, parseAddress, prefixLength } from '../../base/ipv4.js'
-import { withoutMachineKeep } from '../../config/edit-keep.js'
 import { addMachines, type MachineRow, moveMachine, removeMachines } from '../../config/edit-machines.js'
+import { withoutMachineKeep } from '../../features/takeover/config.js'
 import { pick } from '../../machine/ssh-fleet.js'
 import { type Cluster, etcdMachines, type MachineSpec, type Role, workers } from '../../model/cluster.js'
 import type { Plan } from '../../model/plan.js'
@@ -37,6 +37,8 @@ export interface MachineChange {
   intent: Pick<Intent, 'file' | 'machines' | 'leaving'>
   /** The cluster after the change. */
   target: Target
+  /** The cluster in the file before the edit. */
+  inFile?: Cluster
   /** Saves the edited cluster file. */
   save?: () => Promise<void>
   /** Machines whose etcd data is permanently lost. */
@@ -147,22 +149,23 @@ export const prepareMove = async (file: string, name: string, address: string): 
 export const prepareReplace = async (file: string | undefined, name: string): Promise<MachineChange> => {
   const target = await findTarget(file, () => {})
   pick(target.cluster.machines, name)
-  return { verb: 'machine replace', intent: { file, machines: [name] }, target, dataLost: [name] }
+  return { verb: 'machine replace', intent: { file, machines: [name] }, target, inFile: target.cluster, dataLost: [name] }
 }
 
-const changeOf = (verb: string, file: string, leaving: readonly string[], { cluster, save }: EditedFile): MachineChange => ({
+const changeOf = (verb: string, file: string, leaving: readonly string[], { cluster, inFile, save }: EditedFile): MachineChange => ({
   verb,
   intent: { file, leaving },
   target: targetOf(cluster, placeOf(cluster)),
+  inFile,
   save,
 })
 
 /** Returns the steps of a change. The file and the cluster stay as they are. */
-export const planMachineChange = ({ intent, target, dataLost }: MachineChange, options: PlanOptions): Promise<Plan> =>
-  preview(proposalToApply(intent, dataLost), target, options)
+export const planMachineChange = ({ intent, target, inFile, dataLost = [] }: MachineChange, options: PlanOptions): Promise<Plan> =>
+  preview(proposalToApply(intent, { inFile, dataLost }), target, options)
 
 /** Changes the cluster and measures the outage for clients. */
 export const applyMachineChange = (
-  { verb, intent, target, save, dataLost = [] }: MachineChange,
+  { verb, intent, target, inFile, save, dataLost = [] }: MachineChange,
   options: ApplyOptions,
-): Promise<ApplyResult> => change(applying(verb, intent, { dataLost, measure: true, saveFile: save }), target, options)
+): Promise<ApplyResult> => change(applying(verb, intent, { inFile, dataLost, measure: true, saveFile: save }), target, options)

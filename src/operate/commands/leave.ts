@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
+import { guestsOf, removeHosted } from '../../features/hosted/operate/remove.js'
 import { pick } from '../../machine/ssh-fleet.js'
 import type { Cluster } from '../../model/cluster.js'
 import { distinctHosts } from '../../model/host-names.js'
@@ -16,7 +17,6 @@ import { change } from '../change/path.js'
 import type { ChangeOptions, VerbOptions } from '../options.js'
 import { formerMachines } from '../reconcile/former-machines.js'
 import { containersToRestart, removeCluster } from '../reconcile/remove-cluster.js'
-import { guestsOf, removeHosted } from '../reconcile/remove-hosted.js'
 
 export interface LeavePlan {
   cluster: Cluster

@@ -20,8 +20,7 @@ import { runTree, type Tree } from '../change/engine.js'
 import { change } from '../change/path.js'
 import type { ApplyOptions, ChangeOptions } from '../options.js'
 import { outcomeOfApply, proposalToApply } from '../reconcile/applying.js'
-import { requirePossible } from '../reconcile/build.js'
-import { warnOfOtherAddons } from '../reconcile/kept-addons.js'
+import { requirePossible } from '../reconcile/possible.js'
 import { type ApplyResult, reconcile } from '../reconcile/reconcile.js'
 import { recordRestore } from '../reconcile/unfinished-restore.js'
 import type { StateDir } from '../state/state.js'
@@ -181,15 +180,14 @@ export const recover = async (
     if (!best) throw problemError('etcd-data-gone', { cluster: remains.cluster, reason: 'no copy was found' })
     const tree = recoveryTree(target.state, best.machine, remains.silent)
     await withSession(context.target, context.options, (session) => runTree(session, tree))
-    const result = await reconcile(context, { dataLost, absent, keepsAddons: true })
-    await warnOfOtherAddons(context)
+    const result = await reconcile(context, { dataLost, absent, addons: 'none' })
     for (const name of absent) {
       const text = `does not respond. When it or a replacement with the same address runs, use quorate machine replace ${name}`
       options.emit({ type: 'note', level: 'warning', text, machine: name })
     }
     return result
   }
-  const proposal = proposalToApply({ file, confirmation: { typed: confirmed } }, dataLost)
+  const proposal = proposalToApply({ file, confirmation: { typed: confirmed } }, { dataLost, addons: 'none', inFile: target.cluster })
   return change({ ...proposal, verb: 'recover', run, outcomeOf: outcomeOfApply }, target, options)
 }
 

@@ -1,5 +1,7 @@
 import { flagsDir, leavesName, snapshotName } from '../../backup/manifest.js'
 import type { Unpacked } from '../../backup/unpack.js'
+import { warnOfOtherAddons } from '../../features/addons/operate/differences.js'
+import { examineSavedEncryption, takeSavedKeys } from '../../features/encryption/operate/restore.js'
 import { requireNone } from '../../model/problem.js'
 import { adoptAuthorities, replaceAuthorities } from '../../pki/authorities.js'
 import { endOutdatedRotation } from '../../pki/rotation.js'
@@ -13,9 +15,7 @@ import type { Context } from '../change/context.js'
 import { change } from '../change/path.js'
 import type { ApplyOptions } from '../options.js'
 import { outcomeOfApply } from '../reconcile/applying.js'
-import { examineSavedEncryption, takeSavedKeys } from '../reconcile/encryption/restore.js'
 import { runExaminations } from '../reconcile/examinations.js'
-import { warnOfOtherAddons } from '../reconcile/kept-addons.js'
 import { type ApplyResult, reconcile } from '../reconcile/reconcile.js'
 import { takeSecretFiles } from '../reconcile/restored-files.js'
 import { silentHosts } from '../reconcile/silent-hosts.js'
@@ -58,11 +58,10 @@ export const restore = async (
     await takeSavedKeys(context, contents)
     const result = await reconcile(context, {
       beginsAgain: true,
-      keepsAddons: true,
+      addons: 'none',
       absent,
       restore: { stages: [...restoreStages, ...followStages], work: { ...restoreWork(data, reached), ...followWork(reached, absent) } },
     })
-    if (!isTrial) await warnOfOtherAddons(context)
     for (const name of absent) {
       const text = 'was left out, because it does not respond. When it runs again, reboot it and run quorate apply'
       options.emit({ type: 'note', level: 'warning', text, machine: name })
@@ -78,6 +77,7 @@ export const restore = async (
       ...(await examineSavedEncryption(context, contents)),
     ],
     run,
+    warnOfRest: isTrial ? undefined : warnOfOtherAddons,
     outcomeOf: outcomeOfApply,
   }
   try {

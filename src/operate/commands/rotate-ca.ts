@@ -17,7 +17,7 @@ import {
   unfinishedRotation,
 } from '../../pki/rotation.js'
 import { asProblem } from '../../run/runner.js'
-import { type Target, targetOf } from '../access/place.js'
+import { targetOf } from '../access/place.js'
 import { requireRunning } from '../access/running.js'
 import type { Session } from '../access/session.js'
 import { findTarget, withSession } from '../access/target.js'
@@ -29,8 +29,8 @@ import { change } from '../change/path.js'
 import type { ApplyOptions, VerbOptions } from '../options.js'
 import { proposalToApply } from '../reconcile/applying.js'
 import { runExaminations } from '../reconcile/examinations.js'
+import { withoutOtherEdits } from '../reconcile/other-edits.js'
 import { type ApplyResult, reconcile } from '../reconcile/reconcile.js'
-import { readApplied, readIntended } from '../state/applied.js'
 import { type TokensInUse, tokensSignedBy } from './service-account-tokens.js'
 
 /** Authorities as users name them. */
@@ -59,24 +59,13 @@ export interface Rotated {
   tokensInUse?: TokensInUse
 }
 
-/**
- * The cluster of the last change, completed or not. Other edits in the file must wait, because a machine that the file no longer names would
- * keep the previous authority.
- */
-export const appliedTarget = async (file: string | undefined, { emit }: Pick<VerbOptions, 'emit'>): Promise<Target> => {
-  const { cluster, state } = await findTarget(file, emit)
-  const [applied, begun] = await Promise.all([readApplied(state), readIntended(state)])
-  if (!applied) throw problemError('cluster-not-built', { cluster: cluster.name })
-  return targetOf((begun ?? applied).cluster, state.place)
-}
-
 /** Returns what a rotation would replace. Throws authorities-not-replaceable, etcd-is-external or rotation-unfinished. */
 export const planRotation = async (
   file: string | undefined,
   only: Replaceable | undefined,
   options: VerbOptions,
 ): Promise<RotationPlan> => {
-  const { cluster, state } = await appliedTarget(file, options)
+  const { cluster, state } = await withoutOtherEdits(await findTarget(file, options.emit), () => {})
   if (cluster.hosted)
     throw problemError('authorities-not-replaceable', { cluster: cluster.name, reason: 'its API servers are pods of another cluster' })
   if (cluster.etcd.external && only === 'etcd') throw problemError('etcd-is-external', { cluster: cluster.name })
@@ -161,7 +150,7 @@ export const rotateAuthorities = async (
 ): Promise<Rotated> => {
   const startedMs = performance.now()
   const { authorities, continues } = await planRotation(file, only, options)
-  const target = await appliedTarget(file, options)
+  const target = await withoutOtherEdits(await findTarget(file, options.emit), options.emit)
   const { cluster, state } = target
   await requireRunning(target, 'certs rotate-ca NAME')
   const examine = async ({ baseline, session }: Context): Promise<Problem[]> => {

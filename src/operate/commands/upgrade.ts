@@ -1,8 +1,9 @@
-import { withoutKeptPrograms } from '../../config/edit-keep.js'
 import { withKubernetesVersion } from '../../config/edit-version.js'
 import { nextVersion } from '../../config/version-change.js'
+import { withoutKeptPrograms } from '../../features/takeover/config.js'
+import { keepsPrograms, needsKeptProxy } from '../../features/takeover/model.js'
+import type { Cluster } from '../../model/cluster.js'
 import type { ClientFigures } from '../../model/event.js'
-import { keepsPrograms, needsKeptProxy } from '../../model/kept.js'
 import type { Plan } from '../../model/plan.js'
 import { problemError } from '../../model/problem.js'
 import { parseProbes } from '../../probes/application/probe.js'
@@ -41,6 +42,7 @@ interface Upgrade {
   versions: VersionChange
   /** The cluster in the file, with the new version. */
   after: Target
+  inFile: Cluster
   /** Writes the new version into the cluster file. */
   save: () => Promise<void>
 }
@@ -63,13 +65,13 @@ const resolve = async (file: string, { to, back = false, probes, emit }: Upgrade
   const edited = await editClusterFile(file, (text) =>
     withoutKeptPrograms(withKubernetesVersion(text, versions.to), needsKeptProxy(cluster) ? versions.to : undefined),
   )
-  return { versions, after: targetOf(edited.cluster, target.state.place), save: edited.save }
+  return { versions, after: targetOf(edited.cluster, target.state.place), inFile: cluster, save: edited.save }
 }
 
 /** Runs the checks of an upgrade and returns its plan. */
 export const planUpgrade = async (file: string, request: UpgradeRequest): Promise<UpgradePlan> => {
-  const { versions, after } = await resolve(file, request)
-  return { ...versions, plan: await preview(proposalToApply({ file, version: 'any' }), after, request) }
+  const { versions, after, inFile } = await resolve(file, request)
+  return { ...versions, plan: await preview(proposalToApply({ file, version: 'any' }, { inFile }), after, request) }
 }
 
 /**
@@ -78,8 +80,8 @@ export const planUpgrade = async (file: string, request: UpgradeRequest): Promis
  * the errors of `apply`.
  */
 export const upgrade = async (file: string, request: UpgradeRequest): Promise<UpgradeResult> => {
-  const { versions, after, save } = await resolve(file, request)
+  const { versions, after, inFile, save } = await resolve(file, request)
   const { from, to } = versions
-  const result = await change(applying('upgrade', { file, version: 'any' }, { measure: true, saveFile: save }), after, request)
+  const result = await change(applying('upgrade', { file, version: 'any' }, { inFile, measure: true, saveFile: save }), after, request)
   return { ...result, from, to, snapshot: backupBefore(after.state, to), clients: result.clients ?? [] }
 }

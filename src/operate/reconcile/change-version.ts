@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseVersion } from '../../config/versions.js'
-import { releasedMachines } from '../../model/kept.js'
+import { releasedMachines } from '../../features/takeover/model.js'
 import type { Problem } from '../../model/problem.js'
 import { requireApi } from '../../steps/ask-api.js'
 import { failuresOf } from '../change/baseline.js'

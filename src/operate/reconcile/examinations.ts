@@ -1,16 +1,16 @@
+import { examineEncryption } from '../../features/encryption/operate/refusals.js'
+import { examineHostedFiles } from '../../features/hosted/operate/examine-files.js'
+import { examineTakeover } from '../../features/takeover/operate/examine.js'
 import type { Problem } from '../../model/problem.js'
 import type { Context } from '../change/context.js'
 import type { PlanOptions } from '../options.js'
 import { askPrograms } from './ask-programs.js'
 import { examineVersionChange } from './change-version.js'
-import { examineEncryption } from './encryption/refusals.js'
 import { examineAddresses } from './free-addresses.js'
-import { examineHostedFiles } from './hosted-files.js'
 import { examineNewHosts, examineQueues } from './inspect-hosts.js'
 import { examineLowerQuota } from './lower-quota.js'
 import { examinePullPasswords } from './pull-passwords.js'
 import { examineNames } from './removed-names.js'
-import { examineTakeover } from './takeover/examine.js'
 
 /** Returns reasons against applying the file, and changes nothing. Unlike a guard, it may ask machines and programs. */
 type Examination = (context: Context<PlanOptions>, dataLost: readonly string[]) => Problem[] | Promise<Problem[]>

@@ -18,7 +18,7 @@ import { ownAuthorities, ownerOf } from '../access/ownership.js'
 import { type Target, targetOf } from '../access/place.js'
 import type { Session } from '../access/session.js'
 import { gateWork } from '../change/claims-work.js'
-import type { Tree } from '../change/engine.js'
+import type { Contribution } from '../change/contribution.js'
 import { formerHosts, isIn } from '../change/former-hosts.js'
 import { notInFile } from '../change/guards/machines.js'
 import { begunClusters, readApplied, readIntended } from '../state/applied.js'
@@ -111,9 +111,9 @@ export const requireOthersGone = async (target: Target, declared: readonly strin
   requireNone(notInFile(former.machines.filter((_, i) => !gone[i])))
 }
 
-/** Adds the phases that remove former machines before the other phases of a change. */
-export const leaveFirst = (session: Session, former: Former | undefined, tree: Tree): Tree => {
-  if (!former) return tree
+/** The phases that remove former machines. */
+export const removedMachines = (session: Session, former: Former | undefined): Contribution => {
+  if (!former) return {}
   const { cluster } = session
   const leaving = leavingOf(former)
   const staying = { ...cluster, machines: cluster.machines.filter((one) => isIn(former.before, one)) }
@@ -138,13 +138,10 @@ export const leaveFirst = (session: Session, former: Former | undefined, tree: T
       ? leaving.fleet.machine(name)
       : undefined
   const work = leaveWork({ ...leaving, running: [former.before, ...former.begun] })
-  const { isRunning } = tree
   return {
-    ...tree,
-    ...(isRunning ? { isRunning: async (name) => (await isRunning(name)) && !(await awaitsReplacement(name)) } : {}),
-    stages: [leaveStage(cluster, former.machines), ...tree.stages],
+    isRunning: async (name) => !former.target.lab || !(await awaitsReplacement(name)),
+    stages: [leaveStage(cluster, former.machines)],
     work: {
-      ...tree.work,
       ...work,
       'leave/stop': guardingEdits(work['leave/stop'] as StepWork, replaced),
       'leave/gate': gateBefore(former.machines.map((one) => one.name)),

@@ -1,6 +1,7 @@
 import { ownProcessor } from '../../base/processor.js'
 import { reasonOf } from '../../base/reason.js'
 import { clusterIdOfData } from '../../etcd/data-owner.js'
+import { readTakeover } from '../../features/takeover/operate/record.js'
 import { etcdMachines, sameMachine } from '../../model/cluster.js'
 import { type Problem, ProblemError, problem } from '../../model/problem.js'
 import type { HostFacts } from '../../preflight/facts.js'
@@ -13,7 +14,6 @@ import type { Target } from '../access/place.js'
 import type { Context } from '../change/context.js'
 import { asStage } from '../change/stages.js'
 import type { PlanOptions } from '../options.js'
-import { readTakeover } from '../state/takeover.js'
 import { packagedPrograms } from './install.js'
 
 /** The result for one host. `member` = it already belongs to this cluster and was not inspected. */

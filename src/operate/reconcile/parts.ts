@@ -1,6 +1,6 @@
 import { missingMembers } from '../../config/fixed-fields.js'
+import { keptMachines, verifiesKubelets } from '../../features/takeover/model.js'
 import { type Cluster, etcdMachines, type MachineSpec, sameMachine, topologyOf } from '../../model/cluster.js'
-import { keptMachines, verifiesKubelets } from '../../model/kept.js'
 import { formerBalancers, newBalancers, withBalancers } from '../access/former-balancers.js'
 import { reachedAs, type Target } from '../access/place.js'
 import { possibleFiles, readIntended } from '../state/applied.js'

@@ -13,12 +13,16 @@ import { unreachableOf } from '../change/identify.js'
 import { versionChangeIn } from '../change/versions.js'
 import type { PlanOptions } from '../options.js'
 import { planCluster } from './build.js'
+import type { BuildOptions } from './build-options.js'
 import { programsOf } from './bundle.js'
 import { formerMachines } from './former-machines.js'
 import { type Part, partsOf } from './parts.js'
 
-/** The steps that make a cluster match its file, for all parts of the change. `dataLost`: machines whose etcd data is permanently lost. */
-export const planParts = async ({ target, options, baseline }: Context<PlanOptions>, dataLost: readonly string[] = []): Promise<Plan> => {
+/** The steps that make a cluster match its file, for all parts of the change. */
+export const planParts = async (
+  { target, options, baseline }: Context<PlanOptions>,
+  { dataLost = [], addons }: BuildOptions,
+): Promise<Plan> => {
   const change = versionChangeIn(baseline)
   const known = { ...options, dataLost, ...(await programsOf(target.cluster)) }
   const unreachableIn = ({ machines }: Cluster): string[] =>
@@ -30,8 +34,9 @@ export const planParts = async ({ target, options, baseline }: Context<PlanOptio
     for (const part of parts) {
       const place = part.cluster === target.cluster ? target : targetOf(part.cluster, target.state.place)
       const observed = { ...place, fleet: failingFast(place.fleet, baseline) }
+      const goal = part === parts.at(-1) ? undefined : target.cluster
       earlier = await withSession(observed, { ...known, unreachable: unreachableIn(part.cluster) }, async (session) => ({
-        plan: await planPart(session, place, part, earlier, baseline.checks),
+        plan: await planPart(session, place, { ...part, addons, goal }, earlier, baseline.checks),
         cluster: part.cluster,
         files: part === parts.at(-1) ? new Map() : await filesAfter(session),
       }))
@@ -53,12 +58,12 @@ interface Planned {
 const planPart = async (
   session: Session,
   { lab }: Target,
-  { former, aim }: Part,
+  { aim, ...options }: Part & BuildOptions,
   earlier: Planned | undefined,
   checks: readonly CheckResult[],
 ): Promise<Plan> => {
   const changed = earlier && (await assume(session, earlier.files))
-  const own = await planCluster(session, lab, former, earlier?.cluster, checks)
+  const own = await planCluster(session, lab, options, earlier?.cluster, checks)
   const plan = earlier && changed ? { ...remaining(own, earlier.plan, changed), first: earlier.plan } : own
   return aim ? { ...plan, aim } : plan
 }

@@ -2,11 +2,14 @@ import type { Bundle } from '../../bundle/ensure.js'
 import { predictOutages } from '../../config/budget.js'
 import { lifetimes } from '../../config/lifetimes.js'
 import { agreedWithin } from '../../etcd/members.js'
+import { beginEncryption, nextPhase } from '../../features/encryption/operate/phases.js'
+import { rewriteSecrets } from '../../features/encryption/steps/rewrite-secrets.js'
+import { backUpBeforeTakeover } from '../../features/takeover/operate/backup.js'
+import { isUnfinished } from '../../features/takeover/operate/record.js'
 import type { CheckResult } from '../../model/check.js'
 import { type Cluster, controlPlanes, type MachineSpec, sameMachine, withoutMachines } from '../../model/cluster.js'
 import type { ClientFigures } from '../../model/event.js'
 import type { Interval } from '../../probes/samples.js'
-import { rewriteSecrets } from '../../steps/hardening/rewrite-secrets.js'
 import { uploadBundle } from '../../steps/removed-parts.js'
 import { type Target, targetOf } from '../access/place.js'
 import { openSession, type Session } from '../access/session.js'
@@ -17,16 +20,15 @@ import { collectStages, type StageTime, sumOfStages } from '../change/stages.js'
 import type { ApplyOptions } from '../options.js'
 import { readApplied, recordedDigest } from '../state/applied.js'
 import type { Place } from '../state/state.js'
-import { isUnfinished } from '../state/takeover.js'
-import { type BuildOptions, type Built, buildCluster, requirePossible } from './build.js'
+import { type Built, buildCluster } from './build.js'
+import type { BuildOptions } from './build-options.js'
 import { bundleFor, labImageOf, programsOf } from './bundle.js'
 import { requireCompatibleLabs } from './compatible-labs.js'
-import { beginEncryption, nextPhase } from './encryption/phases.js'
 import { formerMachines } from './former-machines.js'
 import { type Part, partsOf } from './parts.js'
 import { asClientsKnow } from './pinned-clients.js'
+import { requirePossible } from './possible.js'
 import { renewOldAuthorities } from './renew-old-authorities.js'
-import { backUpBeforeTakeover } from './takeover/backup.js'
 import { withUnfinishedRestore } from './unfinished-restore.js'
 import { hostedUploader, uploader } from './upload.js'
 
@@ -72,11 +74,11 @@ const buildParts = async (context: Context<ApplyOptions>, parts: readonly Part[]
   const results: ApplyResult[] = []
   for (const part of parts) {
     const leaving = part.former ? { former: part.former } : {}
-    const { onAccepted } = intent
+    const { onAccepted, addons } = intent
     const next =
       part === parts.at(-1)
         ? reconcile(context, { ...intent, measure, ...leaving })
-        : reconcile({ ...context, target: targetOf(part.cluster, state.place) }, { measure, onAccepted, goal: cluster, ...leaving })
+        : reconcile({ ...context, target: targetOf(part.cluster, state.place) }, { measure, onAccepted, addons, goal: cluster, ...leaving })
     results.push(await next)
   }
   return results.reduce(together)
@@ -128,7 +130,7 @@ const lacksPrograms = async ({ cluster, ctx, excused }: Session): Promise<boolea
 /** Makes the cluster match the target. If the keys of Secrets change, each of their phases is applied in turn. */
 export const reconcile = async (context: Context<ApplyOptions>, intent: BuildOptions): Promise<ApplyResult> => {
   const { target, options } = context
-  const { absent = [], goal, measure, keepsAddons } = intent
+  const { absent = [], goal, measure, addons } = intent
   const applyAs = (cluster: Cluster, build: BuildOptions): Promise<ApplyResult> =>
     cluster === target.cluster
       ? reconcileOnce(context, build)
@@ -145,7 +147,7 @@ export const reconcile = async (context: Context<ApplyOptions>, intent: BuildOpt
   if (goal || controlPlanes(target.cluster).some(({ name }) => absent.includes(name))) return result
   for (let next = await nextPhase(target, rewrite); next; next = await nextPhase(target, rewrite)) {
     options.emit({ type: 'note', level: 'info', text: next.aim })
-    result = together(result, await applyAs(next.cluster, { absent, measure, keepsAddons }))
+    result = together(result, await applyAs(next.cluster, { absent, measure, addons }))
   }
   return result
 }

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { flagsDir } from '../../backup/manifest.js'
 import { encryptionFlag, userFilesOf } from '../../config/flag-files.js'
-import { gapsBetween, parseEncryption } from '../../etcd/encryption.js'
+import { gapsBetween, parseEncryption } from '../../features/encryption/etcd.js'
 import { type Problem, problem } from '../../model/problem.js'
 import { flagFiles } from '../../render/backup.js'
 import { copyPath, keepSecretFile } from '../../render/user-files.js'

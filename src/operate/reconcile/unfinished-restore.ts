@@ -6,7 +6,7 @@ import { followWork, type OnRestoreStage } from '../../steps/restore.js'
 import { type Recorded, readIntended, recordRestoreStage } from '../state/applied.js'
 import type { UnfinishedRestore } from '../state/change-record.js'
 import type { StateDir } from '../state/state.js'
-import type { BuildOptions } from './build.js'
+import type { BuildOptions } from './build-options.js'
 
 /** Records how far a restore has come, on the hosts too, because another operator must not begin a second cluster meanwhile. */
 export const recordRestore = async (target: Recorded, backup: string, stage: UnfinishedRestore['stage'] | 'done'): Promise<void> => {

@@ -2,6 +2,8 @@ import { readdir, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { ownProcessor, processorName } from '../../base/processor.js'
 import type { Bundle } from '../../bundle/ensure.js'
+import { hostedImages } from '../../features/hosted/render/names.js'
+import { hostedImageOwner } from '../../features/hosted/steps/images.js'
 import type { Fleet } from '../../machine/fleet.js'
 import { requireSpace } from '../../machine/free-space.js'
 import { guestScript } from '../../machine/guest-script.js'
@@ -10,8 +12,6 @@ import { pick } from '../../machine/ssh-fleet.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
 import { problemError } from '../../model/problem.js'
-import { hostedImages } from '../../render/hosted-names.js'
-import { hostedImageOwner } from '../../steps/hosted-images.js'
 import {
   type BundlePart,
   bundlePartOf,

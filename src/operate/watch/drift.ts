@@ -39,6 +39,6 @@ export const findDrift = async (
 ): Promise<ReturnType<typeof driftIn>> => {
   const emit = (): void => {}
   const target = await findTarget(file, emit, place)
-  const { examine: _, ...proposal } = proposalToApply({ file, version: 'newer', leaving: 'any' })
+  const { examine: _, ...proposal } = proposalToApply({ file, version: 'newer', leaving: 'any' }, { addons: 'all' })
   return driftIn(await preview(proposal, target, { emit, signal }))
 }

@@ -1,6 +1,6 @@
+import { podsOf } from '../../features/hosted/observe.js'
 import { apiServerCount, type Cluster, quorumOf } from '../../model/cluster.js'
 import { isCurrent, type LayerName, type Seen, type WatchedCheck, type WatchedLayer } from '../../model/snapshot.js'
-import { podsOf } from '../../observe/hosted.js'
 import { functions } from '../change/functions.js'
 import type { Facts } from './facts.js'
 import { memberState } from './machines.js'

@@ -7,7 +7,17 @@ import type { StepContext } from '../context.js'
 import { declare, declareAll } from '../declare.js'
 import type { Seen } from '../step.js'
 import { type FieldPath, foreignFields, valueAt, withValues } from './object-fields.js'
-import { asRecorded, asStored, nameOf, objectLines, objectText, type RecordPlace, readRecord, recordObject } from './object-record.js'
+import {
+  asRecorded,
+  asStored,
+  keyOf,
+  nameOf,
+  objectLines,
+  objectText,
+  type RecordPlace,
+  readRecord,
+  recordObject,
+} from './object-record.js'
 import { setAsideObjects } from './set-aside.js'
 
 type Client = Pick<KubernetesClient, 'find' | 'pathOf' | 'apply'>
@@ -18,6 +28,8 @@ export interface ObjectSet {
   objects: readonly KubernetesObject[]
   /** What earlier versions of quorate, which kept no record, are known to have declared. */
   assumed?: readonly KubernetesObject[]
+  /** A live object as it will be when the step has taken it over from another add-on. */
+  asTakenOver?: (live: KubernetesObject) => Promise<KubernetesObject>
   /** The field of the cluster file that expresses an edit. */
   fieldOf?: (name: string, path: string) => string | undefined
 }
@@ -87,8 +99,9 @@ export const reviewObjects = async (ctx: Pick<StepContext, 'overwrite'>, client:
   const record = await readRecord(client, set.record)
   return Promise.all(
     set.objects.map(asStored).map(async (wanted) => {
-      const live = await findObject(client, wanted)
-      const recorded = record.get(nameOf(wanted))
+      const stored = await findObject(client, wanted)
+      const live = stored && set.asTakenOver ? await set.asTakenOver(stored) : stored
+      const recorded = record.get(keyOf(wanted))
       const written = recorded ?? set.assumed?.find((one) => nameOf(one) === nameOf(wanted))
       const found = live ? reviewObject({ wanted, live, written }, set, ctx.overwrite === true) : { applied: wanted, edits: [] }
       return { wanted, live, isRecorded: isDeepStrictEqual(recorded, asRecorded(wanted)), ...found }
@@ -140,6 +153,6 @@ export const declareReviewed = async (
   )
   // The step may declare only a part of the recorded objects.
   const record = await readRecord(client, place)
-  for (const { wanted } of reviews) record.set(nameOf(wanted), asRecorded(wanted))
+  for (const { wanted } of reviews) record.set(keyOf(wanted), asRecorded(wanted))
   await declare(client, recordObject(place, [...record.values()]), ctx.signal)
 }

@@ -58,11 +58,23 @@ const leavesOf = (set: FieldSet, path: FieldPath = []): FieldPath[] =>
 const contains = (set: FieldSet, path: FieldPath): boolean =>
   path.reduce<FieldSet | undefined>((below, segment) => below?.[segment], set) !== undefined
 
+interface ManagedFields {
+  manager?: string
+  operation?: string
+  subresource?: string
+  fieldsV1?: FieldSet
+}
+
+export const managedFieldsOf = ({ metadata }: KubernetesObject): ManagedFields[] => (metadata.managedFields ?? []) as ManagedFields[]
+
+/** The entry for what a manager has declared with server-side apply. */
+export const appliedBy = (object: KubernetesObject, name: string): ManagedFields | undefined =>
+  managedFieldsOf(object).find(({ manager, operation, subresource }) => manager === name && operation === 'Apply' && !subresource)
+
 /** The fields that were last changed by none of the `own` managers. The API server removes a field from a manager when another one changes it. */
-export const foreignFields = ({ metadata }: KubernetesObject, own: readonly string[]): FieldPath[] => {
-  const entries = (metadata.managedFields ?? []) as { manager?: string; subresource?: string; fieldsV1?: FieldSet }[]
+export const foreignFields = (object: KubernetesObject, own: readonly string[]): FieldPath[] => {
   const setsOf = (isOwn: boolean): FieldSet[] =>
-    entries
+    managedFieldsOf(object)
       .filter(({ manager = '', subresource }) => own.includes(manager) === isOwn && subresource !== 'status')
       .map((one) => one.fieldsV1 ?? {})
   const paths = setsOf(false).flatMap((set) => leavesOf(set))

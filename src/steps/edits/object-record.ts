@@ -1,12 +1,10 @@
-import { gunzipSync, gzipSync } from 'node:zlib'
 import { stringify } from 'yaml'
 import { sha256 } from '../../base/sha256.js'
-import type { KubernetesClient } from '../../client/kubernetes.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import { diffLines } from './compare.js'
 
-export const nameOf = ({ kind, metadata: { name, namespace } }: KubernetesObject): string =>
-  `${kind} ${namespace === undefined ? '' : `${namespace}/`}${name}`
+export { keyOf, nameOf } from '../../client/kubernetes-object.js'
+export { type RecordPlace, readRecord, recordObject } from '../../client/kubernetes-record.js'
 
 const mapValues = (values: unknown, change: (value: string) => string): Record<string, string> =>
   Object.fromEntries(Object.entries(values ?? {}).map(([key, value]) => [key, change(String(value))]))
@@ -37,32 +35,3 @@ export const objectText = ({ status: _, ...object }: KubernetesObject): string =
 /** Nothing of a Secret is shown. */
 export const objectLines = (from: KubernetesObject, to: KubernetesObject): string[] =>
   from.kind === 'Secret' ? [] : diffLines(objectText(from), objectText(to))
-
-/** The Secret with the objects that one step last declared. It is a Secret because the flags of a program can contain a password. */
-export interface RecordPlace {
-  namespace: string
-  name: string
-}
-
-/** `objects` are the results of `asRecorded`. */
-export const recordObject = ({ namespace, name }: RecordPlace, objects: readonly KubernetesObject[]): KubernetesObject => ({
-  apiVersion: 'v1',
-  kind: 'Secret',
-  metadata: { name, namespace },
-  type: 'quorate.dev/written',
-  data: { objects: gzipSync(JSON.stringify(objects)).toString('base64') },
-})
-
-/** The last declared objects by `nameOf`. Empty if the record is missing or damaged; the next declaration writes it again. */
-export const readRecord = async (
-  client: Pick<KubernetesClient, 'find'>,
-  { namespace, name }: RecordPlace,
-): Promise<Map<string, KubernetesObject>> => {
-  const found = await client.find<{ data?: { objects?: string } }>(`/api/v1/namespaces/${namespace}/secrets/${name}`)
-  try {
-    const objects: KubernetesObject[] = JSON.parse(gunzipSync(Buffer.from(found?.data?.objects ?? '', 'base64')).toString())
-    return new Map(objects.map((object) => [nameOf(object), object]))
-  } catch {
-    return new Map()
-  }
-}

@@ -8,7 +8,7 @@ import { problem, problemError } from '../../model/problem.js'
 import type { ProblemName } from '../../model/problem-codes.js'
 import type { StepContext } from '../context.js'
 import type { Comparison } from './compare.js'
-import { nameOf, objectText } from './object-record.js'
+import { keyOf, nameOf, objectText } from './object-record.js'
 
 /** A new folder for what is set aside on a machine. */
 export const setAsideFolder = (): string => `/var/lib/quorate/set-aside/${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}`
@@ -51,7 +51,7 @@ export const setAsideObjects = async (
     reviews.flatMap(({ edits }) => edits),
   )
   const objects = reviews.flatMap(({ live, edits }) => (live && edits.some(({ kept }) => !kept) ? [live] : []))
-  const files = objects.map((object) => ({ path: `/objects/${nameOf(object).replace(' ', '/')}.yaml`, content: objectText(object) }))
+  const files = objects.map((object) => ({ path: `/objects/${keyOf(object).replace(' ', '/')}.yaml`, content: objectText(object) }))
   await setAsideInCluster(ctx, objects.map(nameOf), files)
 }
 

@@ -1,10 +1,10 @@
 import { podCidrOf } from '../../../src/config/pod-cidr.js'
+import { hostedComponents } from '../../../src/features/hosted/render/names.js'
 import type { Cluster } from '../../../src/model/cluster.js'
 import { apiServerCount, balancers, controlPlanes, etcdMachines, nodes, workers } from '../../../src/model/cluster.js'
 import type { Observed, PodFacts } from '../../../src/model/observed.js'
 import type { Live } from '../../../src/observe/live.js'
 import { apiAddressesOfPods, apiEndpoints } from '../../../src/render/endpoint.js'
-import { hostedComponents } from '../../../src/render/hosted-names.js'
 import { decidesByMajority } from '../../../src/virtual-ip/managers.js'
 import { demo, machine } from '../../demo.js'
 

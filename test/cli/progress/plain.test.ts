@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { glyphsFor } from '../../../src/cli/glyphs.js'
 import { plainProgress } from '../../../src/cli/progress/plain.js'
 import { palette } from '../../../src/cli/style.js'
@@ -8,6 +8,20 @@ import { recorder } from '../terminal.js'
 const startMs = Date.parse('2026-01-02T03:04:05Z')
 
 describe('plainProgress', () => {
+  it('says once a minute what a silent step waits for', () => {
+    vi.useFakeTimers({ now: startMs })
+    onTestFinished(() => vi.useRealTimers())
+    const err = recorder()
+    const view = plainProgress('machine reboot', err, { glyphs: glyphsFor({}), paint: palette(false) }, () => Date.now())
+    const step = { at: new Date().toISOString(), step: 'x', machine: 'w-1' }
+    view.take({ ...step, type: 'step.started', title: 'has rebooted' })
+    view.take({ ...step, type: 'step.progress', done: 1, total: 3, unit: 'parts', note: 'until 03:19' })
+    vi.advanceTimersByTime(150_000)
+    view.close()
+    vi.advanceTimersByTime(150_000)
+    expect(err.text().match(/w-1: not done after .*: has rebooted \(until 03:19\)/g)).toHaveLength(2)
+  })
+
   it('prints one line for each important event, with the time since the start and without control characters', () => {
     const err = recorder()
     const view = plainProgress('up', err, { glyphs: glyphsFor({}), paint: palette(false) }, () => startMs)

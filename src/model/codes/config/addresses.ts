@@ -76,10 +76,12 @@ disagree about the range.`,
   },
   'pod-subnet-too-small': {
     title: 'Pod subnet too small',
-    message: 'the pod subnet {subnet} has no /24 left for {name}: its position in {machineSubnet} requires {block}',
-    remedy: 'make spec.network.podSubnet at least a /{length}, or set a smaller spec.network.machineSubnet',
-    explain: `Every node gets a /24 of the pod subnet. Its position follows from the machine's address: 10.99.0.21 in
-10.99.0.0/24 gets 10.244.21.0/24 in 10.244.0.0/16. A /24 machine subnet therefore needs a /16 pod subnet.`,
+    message: 'the pod subnet {subnet} has no /{size} left for {name}: {why}',
+    remedy: 'make spec.network.podSubnet at least a /{length}, or {instead}',
+    explain: `Every node gets a /24 of the pod subnet. With the plugin routed, its position follows from the machine's address:
+10.99.0.21 in 10.99.0.0/24 gets 10.244.21.0/24 in 10.244.0.0/16. A /24 machine subnet therefore needs a /16 pod subnet.
+
+With your own plugin, the controller manager gives each node the next free part, unless allocate-node-cidrs is false.`,
     exit: 2,
   },
   'service-subnet-size': {

@@ -54,7 +54,7 @@ halves, neither has the address.`,
   },
   'balancer-majority-in-one-zone': {
     title: 'Virtual IP depends on one zone',
-    message: '{count} of {all} balancers are in zone {zone}: if it fails, {left} remain and {quorum} are needed',
+    message: 'zone {zone} has {count} of {all} balancers: its failure leaves {left}, and the majority is {quorum}',
     remedy: '{how}',
     explain: `With Pacemaker, the virtual IP needs more than half of the balancers. With two zones, one of them always has at least
 half. Use three zones with at least one balancer each.`,
@@ -77,7 +77,7 @@ so that it stays the same when other balancers join or leave.`,
   },
   'etcd-majority-in-one-zone': {
     title: 'etcd quorum depends on one zone',
-    message: '{count} of {all} etcd members are in zone {zone}: if it fails, {left} remain and {quorum} are needed',
+    message: 'zone {zone} has {count} of {all} etcd members: its failure leaves {left}, and the quorum is {quorum}',
     remedy: '{how}',
     explain: `etcd needs a majority of its members. With two zones, one of them always holds the majority. Use three zones
 with at least one member each.`,

@@ -38,7 +38,7 @@ address and roles of each machine. quorate init writes a file that sets them all
   'wrong-type': {
     title: 'Wrong type',
     message: '{field} must be {expected}, not {found}',
-    remedy: 'write {expected}: {about}',
+    remedy: '{hint}',
     explain: `YAML derives the type from the spelling: an empty value is null, a mapping is written name: value, and a
 list is written [a, b] or with a dash on each line.`,
     exit: 2,

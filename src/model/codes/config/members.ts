@@ -61,7 +61,7 @@ If at least one member runs on a separate machine, every API server knows all me
   },
   'etcd-partly-stacked': {
     title: 'etcd partly on control planes',
-    message: '{name} runs only etcd, but {others} run etcd beside an API server',
+    message: 'etcd runs without an API server on {name}, but beside one on {others}',
     remedy: 'run all etcd members on control planes, or all of them on separate machines',
     explain: `In such a cluster, all members run as system services, and every API server uses all of them. Its members cannot move to
 the control planes or away from them later, except by a restore.`,

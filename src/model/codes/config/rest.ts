@@ -80,7 +80,7 @@ has that address, clients lose the machine or the API.`,
   },
   'more-dns-replicas-than-nodes': {
     title: 'More DNS replicas than nodes',
-    message: '{replicas} CoreDNS replicas on {nodes} nodes: some share a node and fail together',
+    message: 'CoreDNS has more replicas ({replicas}) than nodes ({nodes}): some share a node and fail together',
     remedy: 'set at most {nodes}, or add nodes',
     explain: `Replicas on the same node fail together. More replicas than nodes add capacity, but no availability.`,
     exit: 2,

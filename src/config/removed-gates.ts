@@ -1,0 +1,53 @@
+import { parseVersion } from './versions.js'
+
+/**
+ * Feature gates by the first supported minor version that lacks them. For a new version, compare
+ * test/compatibility_lifecycle/reference/versioned_feature_list.yaml in its source with that of the previous one.
+ */
+const removedGates: Readonly<Record<number, string>> = {
+  34: `APIListChunking APIPriorityAndFairness APISelfSubjectReview AdmissionWebhookMatchConditions AdvancedAuditing
+    AggregatedDiscoveryEndpoint AllowInsecureBackendProxy AppArmor AppArmorFields BalanceAttachedNodeVolumes
+    BoundServiceAccountTokenVolume CPUManager CRIContainerLogRotation CSIInlineVolume CSIMigration CSIMigrationAWS
+    CSIMigrationAzureDisk CSIMigrationAzureFile CSIMigrationGCE CSIMigrationOpenStack CSIMigrationRBD CSIMigrationvSphere
+    CSIMigrationvSphereComplete CSINodeExpandSecret CSIServiceAccountToken CSIStorageCapacity CSIVolumeFSGroupPolicy
+    CloudDualStackNodeIPs ConfigurableFSGroupPolicy ConsistentHTTPGetHandlers ControllerManagerLeaderMigration CronJobControllerV2
+    CronJobTimeZone CustomResourceValidationExpressions DaemonSetUpdateSurge DefaultHostNetworkHostPortsInPodTemplates
+    DefaultPodTopologySpread DelegateFSGroupToCSIDriver DevicePluginCDIDevices DevicePlugins DisableAcceleratorUsageMetrics
+    DisableCloudProviders DisableKubeletCloudCredentialProviders DownwardAPIHugePages DryRun DynamicKubeletConfig
+    EfficientWatchResumption ElasticIndexedJob EndpointSlice EndpointSliceNodeName EndpointSliceProxying
+    EndpointSliceTerminatingCondition EphemeralContainers ExpandCSIVolumes ExpandInUsePersistentVolumes ExpandPersistentVolumes
+    ExpandedDNSConfig ExperimentalHostUserNamespaceDefaulting ExternalPolicyForExternalIP GRPCContainerProbe GenericEphemeralVolume
+    HPAContainerMetrics HugePageStorageMediumSize IPTablesOwnershipCleanup IPv6DualStack IdentifyPodOS ImmutableEphemeralVolumes
+    InTreePluginAWSUnregister InTreePluginAzureDiskUnregister InTreePluginAzureFileUnregister InTreePluginGCEUnregister
+    InTreePluginOpenStackUnregister InTreePluginRBDUnregister InTreePluginvSphereUnregister IndexedJob IngressClassNamespacedParams
+    JobMutableNodeSchedulingDirectives JobPodFailurePolicy JobReadyPods JobTrackingWithFinalizers KMSv2 KMSv2KDF
+    KubeProxyDrainingTerminatingNodes KubeletCredentialProviders KubeletPodResources KubeletPodResourcesGetAllocatable
+    LegacyNodeRoleBehavior LegacyServiceAccountTokenCleanUp LegacyServiceAccountTokenNoAutoGeneration LegacyServiceAccountTokenTracking
+    LegacySidecarContainers LocalStorageCapacityIsolation MinDomainsInPodTopologySpread MinimizeIPTablesRestore MixedProtocolLBService
+    MultiCIDRRangeAllocator NamespaceDefaultLabelName NetworkPolicyEndPort NetworkPolicyStatus NewVolumeManagerReconstruction
+    NodeDisruptionExclusion NodeLease NodeOutOfServiceVolumeDetach NonPreemptingPriority OpenAPIV3 PDBUnhealthyPodEvictionPolicy
+    PersistentVolumeLastPhaseTransitionTime PodAffinityNamespaceSelector PodDisruptionBudget PodDisruptionConditions
+    PodHasNetworkCondition PodHostIPs PodOverhead PodSecurity PreferNominatedNode ProbeTerminationGracePeriod ProxyTerminatingEndpoints
+    ReadWriteOncePod RemainingItemCount RemoveSelfLink RetroactiveDefaultStorageClass RootCAConfigMap RunAsGroup RuntimeClass
+    SCTPSupport SeccompDefault ServerSideApply ServerSideFieldValidation ServiceAccountIssuerDiscovery ServiceAppProtocol
+    ServiceIPStaticSubrange ServiceInternalTrafficPolicy ServiceLBNodePortControl ServiceLoadBalancerClass ServiceNodeExclusion
+    ServiceNodePortStaticSubrange ServiceTopology SetHostnameAsFQDN SkipReadOnlyValidationGCE StableLoadBalancerNodeSet StartupProbe
+    StatefulSetMinReadySeconds StatefulSetStartOrdinal StorageObjectInUseProtection SupportNodePidsLimit SupportPodPidsLimit SuspendJob
+    Sysctls TTLAfterFinished TopologyManager UserNamespacesStatelessPodsSupport ValidatingAdmissionPolicy VolumeCapacityPriority
+    VolumeSnapshotDataSource VolumeSubpath WatchBookmark WindowsEndpointSliceProxying WindowsHostProcessContainers
+    ZeroLimitedNominalConcurrencyShares`,
+  35: `AllowServiceLBStatusOnNonLB ComponentSLIs CronJobsScheduledAnnotation LoadBalancerIPMode PodIndexLabel
+    ProbeHostPodSecurityStandards SizeMemoryBackedVolumes StatefulSetAutoDeletePVC
+    StrictCostEnforcementForVAP StrictCostEnforcementForWebhooks UserNamespacesPodSecurityStandards`,
+  36: `CSIMigrationPortworx HonorPVReclaimPolicy InPlacePodVerticalScalingAllocatedStatus InTreePluginPortworxUnregister MemoryManager
+    ServiceTrafficDistribution StructuredAuthorizationConfiguration TopologyAwareHints WatchFromStorageWithoutResourceVersion`,
+  37: `APIServerTracing AnonymousAuthConfigurableEndpoints AnyVolumeDataSource AuthorizeNodeWithSelectors AuthorizeWithSelectors
+    BtreeWatchCache ConsistentListFromCache GangScheduling JobBackoffLimitPerIndex JobPodReplacementPolicy JobSuccessPolicy
+    LogarithmicScaleDown OrderedNamespaceDeletion PodLifecycleSleepAction PodLifecycleSleepActionAllowZero
+    PreventStaticPodAPIReferences RelaxedDNSSearchValidation ResilientWatchCacheInitialization RetryGenerateName SchedulerQueueingHints
+    SidecarContainers StreamingCollectionEncodingToJSON StreamingCollectionEncodingToProtobuf StructuredAuthenticationConfiguration
+    WorkloadAwarePreemption`,
+}
+
+export const isRemovedGate = (name: string, version: string): boolean =>
+  Object.entries(removedGates).some(([minor, names]) => Number(minor) <= parseVersion(version).minor && names.split(/\s+/).includes(name))

@@ -1,0 +1,53 @@
+import { parseCidr } from '../../base/ipv4.js'
+import { type Cluster, nodes } from '../../model/cluster.js'
+import { doubtful, type FieldPath, type Finding, pathText } from '../finding.js'
+import { machinePath, type Rule } from './rule.js'
+
+const unlessOwnAddresses = 'unless your network plugin assigns addresses by itself'
+
+/** The prefix length of a node's part of the pod subnet. Undefined if nodes get none. */
+const nodePrefixOf = ({ network, extraArgs }: Cluster): number | undefined => {
+  if (network.plugin.kind === 'routed') return 24
+  const flags = extraArgs?.controllerManager ?? {}
+  if (/^(false|f|0)$/i.test(flags['allocate-node-cidrs'] ?? '')) return undefined
+  return Number(flags['node-cidr-mask-size-ipv4'] ?? flags['node-cidr-mask-size'] ?? 24) || undefined
+}
+
+/** With the user's plugin, the controller manager divides the subnet. Only a warning, because Calico, for example, ignores its parts. */
+export const partForEachNode: Rule = ({ cluster }) => {
+  const { podSubnet: subnet, plugin } = cluster.network
+  const [pods, size, all] = [parseCidr(subnet), nodePrefixOf(cluster), nodes(cluster)]
+  if (plugin.kind === 'routed' || !pods || !size) return []
+
+  const without = all[Math.floor(2 ** (size - pods.length))]
+  if (!without) return []
+  const why = size < pods.length ? 'the controller manager will not start' : `pods will not start on such a node, ${unlessOwnAddresses}`
+  const length = size - Math.ceil(Math.log2(all.length))
+  const instead = 'raise node-cidr-mask-size-ipv4 in spec.controlPlane.extraArgs.controllerManager'
+  return [doubtful('pod-subnet-too-small', ['spec', 'network', 'podSubnet'], { subnet, size, name: without.name, why, length, instead })]
+}
+
+/** The scheduler fills a node up to maxPods, whether or not addresses are left. */
+export const addressForEachPod: Rule = ({ cluster }) => {
+  const size = nodePrefixOf(cluster)
+  if (!size) return []
+  // host-local keeps the addresses of the network, the gateway and the broadcast.
+  const most = 2 ** (32 - size) - 3
+  const exception = cluster.network.plugin.kind === 'routed' ? '' : `, ${unlessOwnAddresses}`
+  const expected = `at most ${most}: further pods get no address in the /${size} of their node and will not start${exception}`
+
+  const findings = new Map<string, Finding>()
+  for (const machine of nodes(cluster)) {
+    const own = machinePath(cluster.machines.indexOf(machine), 'kubelet')
+    const byPrecedence: [FieldPath, unknown][] = [
+      [[...own, 'extraArgs', 'max-pods'], machine.kubelet?.extraArgs?.['max-pods']],
+      [['spec', 'kubelet', 'extraArgs', 'max-pods'], cluster.kubelet?.extraArgs?.['max-pods']],
+      [[...own, 'config', 'maxPods'], machine.kubelet?.config?.maxPods],
+      [['spec', 'kubelet', 'config', 'maxPods'], cluster.kubelet?.config?.maxPods],
+    ]
+    const [path = [], value] = byPrecedence.find(([, given]) => given !== undefined) ?? []
+    const [field, found] = [pathText(path), Number(value)]
+    if (found > most) findings.set(field, doubtful('invalid-node-setting', path, { field, found, expected }))
+  }
+  return [...findings.values()]
+}

@@ -1,0 +1,38 @@
+import { reasonOf } from '../../../base/reason.js'
+import { withSession } from '../../../operate/access/target.js'
+import type { Context } from '../../../operate/change/context.js'
+import { declarePlugin } from '../../../steps/cluster.js'
+import type { StepContext } from '../../../steps/context.js'
+import type { StepWork } from '../../../steps/step.js'
+import { reconcileCharts } from '../steps/charts.js'
+import { reconcileBuiltIn, reconcileManifests } from '../steps/sets.js'
+import { withSwitchedOff } from '../steps/switched-off.js'
+
+/** Only removes the components that the file switches off. */
+const switchOff = withSwitchedOff({ observe: async () => ({ state: 'done' }), run: async () => {} })
+
+const differenceOf = async (ctx: StepContext, work: StepWork): Promise<string[]> => {
+  try {
+    const seen = await work.observe(ctx, '')
+    return seen.state === 'todo' ? [seen.reason] : []
+  } catch (error) {
+    ctx.signal?.throwIfAborted()
+    // The command has done its work, even if this computer lacks a manifest.
+    return [`not compared: ${reasonOf(error)}`]
+  }
+}
+
+/** Warns if `apply` would change the add-ons. Changes nothing. */
+export const warnOfOtherAddons = ({ target, options }: Context): Promise<void> =>
+  withSession(target, options, async ({ ctx }) => {
+    const plugin = target.cluster.network.plugin.kind === 'manifest' ? [declarePlugin] : []
+    const works = [switchOff, ...plugin, reconcileBuiltIn, reconcileManifests, reconcileCharts]
+    const differences = (await Promise.all(works.map((work) => differenceOf(ctx, work)))).flat()
+    if (differences.length === 0) return
+    const next = `To make them as in the files, read quorate plan and run quorate ${target.lab ? 'up' : 'apply'}`
+    options.emit({
+      type: 'note',
+      level: 'warning',
+      text: `the add-ons were left as they are, and differ from the files: ${differences.join('; ')}. ${next}`,
+    })
+  })

@@ -1,0 +1,27 @@
+import { all, phase, type Stage } from '../../plan/phases.js'
+
+/** An add-on can be the network plugin, so it waits neither for Ready nodes nor for checks. */
+const api = [
+  all('control-plane/answer'),
+  all('balancer/start'),
+  all('balancer/external'),
+  all('cluster/nodes'),
+  all('cluster/nodes-first'),
+  all('images/load'),
+]
+
+/** Only for clusters that have or had add-ons. No phase depends on these, so a broken add-on stops no other work. */
+export const addonStage: Stage = {
+  id: 'addons',
+  title: 'Add-ons',
+  phases: [
+    // Pods must not use an image before the nodes have it.
+    phase('addons/built-in', 'the built-in add-ons are ready', 'cluster', [
+      all('machines/install'),
+      all('cluster/objects'),
+      all('cluster/nodes'),
+    ]),
+    phase('addons/manifests', 'your manifests are applied and ready', 'cluster', api),
+    phase('addons/charts', 'your charts are installed and ready', 'cluster', api),
+  ],
+}

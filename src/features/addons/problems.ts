@@ -1,0 +1,103 @@
+import type { CodeEntries } from '../../model/problem.js'
+
+export const addonCodes = {
+  'chart-source-unclear': {
+    title: 'A chart has no clear source',
+    message: 'the chart of {name} cannot be found: {reason}',
+    remedy: 'write chart, repository and version, or only path',
+    explain: `A chart comes from a repository (chart, repository and version), from a registry (chart: oci://HOST/PATH and version), from
+a repository that you added to helm (chart: REPO/NAME and version), or from this computer (path). The version must be
+exact, so that the same file always installs the same chart.`,
+    exit: 2,
+  },
+  'addon-repeated': {
+    title: 'An add-on is in the file twice',
+    message: '{of} appears twice in spec.addons',
+    remedy: 'remove or rename one of them',
+    explain: 'Each would replace the other at every change. Objects count as the same if API group, kind, namespace and name are the same.',
+    exit: 2,
+  },
+  'policies-need-routed': {
+    title: 'The add-on for NetworkPolicies needs the plugin routed',
+    message: 'spec.addons.networkPolicies is only for the network plugin routed',
+    remedy: 'remove spec.addons.networkPolicies, and let your network plugin enforce the policies',
+    explain: `Other plugins enforce NetworkPolicies themselves, or send packets on ways that kube-network-policies does not see. If it
+suits your plugin, list its manifest in spec.addons.manifests.`,
+    exit: 2,
+  },
+  'addon-needs-go': {
+    title: 'An add-on has to be compiled',
+    message: 'quorate compiles {names} from Go modules, and this computer has no Go 1.21 or newer',
+    remedy: 'install Go (https://go.dev/dl/), import a bundle from a computer that has it, or use the chart in spec.addons.charts',
+    explain: `quorate installs only programs whose digests it knows. For these add-ons, it knows those of their sources, and not those
+of their official images. The other programs still come from their releases.`,
+    exit: 2,
+  },
+  'addon-not-applied': {
+    title: 'An object of an add-on was not applied',
+    message: '{of} was not applied: {reason}',
+    remedy: 'correct the cause, then run {apply}',
+    explain: `quorate applies all other objects, and deletes none of these add-ons until all are applied. It tries again until
+spec.addons.timeoutSeconds if a kind or a namespace does not exist yet, or a webhook does not respond. The change of the
+machines does not depend on add-ons.`,
+    exit: 1,
+  },
+  'addon-not-ready': {
+    title: 'An add-on did not become ready',
+    message: 'not ready after {seconds} s: {reasons}',
+    remedy: 'find the cause with quorate kubectl -- get events -A, correct it, then run {apply}',
+    explain: `The objects are applied and stay. If the add-on only needs longer, for example to pull its images, raise
+spec.addons.timeoutSeconds. The change of the machines does not depend on add-ons.`,
+    exit: 1,
+  },
+  'helm-missing': {
+    title: 'helm is not installed',
+    message: 'the release {release} has to change, and this computer has no program helm',
+    remedy: 'install helm (https://helm.sh/docs/intro/install/), then run {apply}',
+    explain: 'quorate runs the helm in your PATH, with your repositories and logins. It needs helm only if a release has to change.',
+    exit: 1,
+  },
+  'helm-failed': {
+    title: 'helm has failed',
+    message: 'helm {verb} of {release} has failed: {said}',
+    remedy: 'correct the cause, then run {apply}',
+    explain: `quorate does not roll a release back, because the new version may have migrated data. To go back, restore the previous
+version and values in the cluster file. If the release only needs longer, raise spec.addons.timeoutSeconds. The change of
+the machines does not depend on add-ons.`,
+    exit: 1,
+  },
+  'addon-removal-loses': {
+    title: 'The removal of an add-on would lose something',
+    message: '{application} is no longer in spec.addons, and deleting it would lose {what}',
+    remedy: 'put it back, or add --accept-loss. To keep it: {keep}',
+    explain: `quorate deletes what leaves spec.addons. It asks first, unless the object and all that is deleted with it are of
+kinds that are known to hold no data. Volumes, CustomResourceDefinitions and custom resources are not. It also asks for
+a namespace, ConfigMap or Secret in which others have stored something, and for what may be the network plugin.`,
+    exit: 1,
+  },
+  'kernel-without-queue': {
+    title: 'The kernel cannot enforce NetworkPolicies',
+    message: 'spec.addons.networkPolicies needs the statement queue of nftables, which the kernel {kernel} of {of} lacks',
+    remedy: 'run there: sudo modprobe nft_queue. If that fails, boot a kernel with CONFIG_NFT_QUEUE, or remove spec.addons.networkPolicies',
+    explain: `The kernel hands the first packet of a connection to kube-network-policies through a queue. Without it, no policy has an
+effect. The kernels of Debian and Ubuntu have the module nft_queue. After an upgrade of the kernel, a host may need a reboot
+to load it. The machines of a lab use the kernel of this computer.`,
+    exit: 1,
+  },
+  'policy-takes-effect': {
+    title: 'A NetworkPolicy would take effect',
+    message: '{application} has had no effect so far. With spec.addons.networkPolicies, it drops the connections that it does not allow',
+    remedy: 'read it: quorate kubectl -- describe networkpolicy -n {namespace} {name}. Then correct or delete it, or add --accept-loss',
+    explain: `The plugin routed alone ignores NetworkPolicies, so nobody has noticed if one forbids a connection that an application
+needs, such as to DNS. Charts often bring policies of their own. Connections that are open stay open.`,
+    exit: 1,
+  },
+  'addon-down': {
+    title: 'An add-on is not ready',
+    message: '{evidence}',
+    remedy: 'find the cause with quorate kubectl -- describe; {apply} restores objects that were deleted',
+    explain: `A Deployment, StatefulSet or DaemonSet of spec.addons has fewer ready pods than it should, an object is missing, or a
+release has failed. No change, upgrade or drill waits for this check.`,
+    exit: 4,
+  },
+} satisfies CodeEntries

@@ -1,0 +1,109 @@
+import type { KubernetesObject } from '../../../client/kubernetes-object.js'
+import type { Cluster } from '../../../model/cluster.js'
+import { type Addon, permit, read, role, rule, systemContainer, systemPod } from './addon.js'
+
+// Names and folder are those of the official manifest, so that volumes from it stay usable.
+const name = 'local-path-provisioner'
+const namespace = 'local-path-storage'
+const folder = '/opt/local-path-provisioner'
+const labels = { app: name }
+/** It also has sh, mkdir and rm, for the pods that create and delete the folders. */
+const image = 'docker.io/rancher/local-path-provisioner:v0.0.37'
+
+export const defaultClassAnnotation = 'storageclass.kubernetes.io/is-default-class'
+
+const account: KubernetesObject = { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: `${name}-service-account`, namespace } }
+
+const permissions = [
+  ...permit(
+    account,
+    role(name, [
+      rule('', ['nodes', 'persistentvolumeclaims'], read),
+      rule('', ['persistentvolumes'], [...read, 'create', 'patch', 'update', 'delete']),
+      rule('', ['events'], ['create', 'patch']),
+      rule('storage.k8s.io', ['storageclasses'], read),
+    ]),
+  ),
+  ...permit(
+    account,
+    role(name, [rule('', ['pods'], [...read, 'create', 'delete']), rule('', ['pods/log', 'configmaps'], read)], namespace),
+  ),
+]
+
+/** The provisioner adds node, volumes and command. A volume may be on a node with any taint. */
+const helperPod = {
+  apiVersion: 'v1',
+  kind: 'Pod',
+  metadata: { name: 'helper-pod' },
+  spec: {
+    priorityClassName: 'system-node-critical',
+    automountServiceAccountToken: false,
+    tolerations: [{ operator: 'Exists' }],
+    containers: [{ name: 'helper-pod', image, imagePullPolicy: 'IfNotPresent' }],
+  },
+}
+
+const config: KubernetesObject = {
+  apiVersion: 'v1',
+  kind: 'ConfigMap',
+  metadata: { name: 'local-path-config', namespace },
+  data: {
+    'config.json': JSON.stringify({ nodePathMap: [{ node: 'DEFAULT_PATH_FOR_NON_LISTED_NODES', paths: [folder] }] }),
+    'helperPod.yaml': JSON.stringify(helperPod),
+    // A pod may run as any user.
+    setup: 'exec mkdir -p -m 0777 -- "$VOL_DIR"\n',
+    teardown: 'exec rm -rf -- "$VOL_DIR"\n',
+  },
+}
+
+/** It has no leader election, so only one replica may run. Existing volumes work without it. */
+const deployment = (cluster: Cluster): KubernetesObject => ({
+  apiVersion: 'apps/v1',
+  kind: 'Deployment',
+  metadata: { name, namespace, labels },
+  spec: {
+    replicas: 1,
+    selector: { matchLabels: labels },
+    template: {
+      metadata: { labels },
+      spec: {
+        ...systemPod(cluster),
+        serviceAccountName: account.metadata.name,
+        containers: [
+          {
+            name,
+            image,
+            ...systemContainer,
+            command: [name, 'start', '--config=/etc/config/config.json', `--namespace=${namespace}`, `--helper-image=${image}`],
+            ports: [{ name: 'health', containerPort: 8080, protocol: 'TCP' }],
+            readinessProbe: { httpGet: { path: '/ready', port: 'health' }, periodSeconds: 3, timeoutSeconds: 3 },
+            resources: { requests: { cpu: '10m', memory: '32Mi' } },
+            volumeMounts: [{ name: 'config-volume', mountPath: '/etc/config/', readOnly: true }],
+          },
+        ],
+        volumes: [{ name: 'config-volume', configMap: { name: config.metadata.name } }],
+      },
+    },
+  },
+})
+
+export const localStorage: Addon = {
+  isOn: ({ addons }) => addons?.localStorage === true,
+  objects: (cluster) => [
+    // The helper pods mount a folder of the node.
+    { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace, labels: { 'pod-security.kubernetes.io/enforce': 'privileged' } } },
+    account,
+    ...permissions,
+    config,
+    deployment(cluster),
+    {
+      apiVersion: 'storage.k8s.io/v1',
+      kind: 'StorageClass',
+      // Unlike hostPath, a volume of the type local follows the fsGroup of a pod, and the kubelet never creates a missing one empty.
+      metadata: { name: 'local-path', annotations: { [defaultClassAnnotation]: 'true', defaultVolumeType: 'local' } },
+      provisioner: 'rancher.io/local-path',
+      volumeBindingMode: 'WaitForFirstConsumer',
+      reclaimPolicy: 'Delete',
+    },
+  ],
+}

@@ -1,0 +1,207 @@
+import type { KubernetesObject } from '../../../client/kubernetes-object.js'
+import type { Cluster } from '../../../model/cluster.js'
+import { permit, read, role, rule } from './addon.js'
+import { metallbKinds } from './metallb-kinds.js'
+
+export const metallbVersion = 'v0.15.2'
+export const metallbNamespace = 'metallb-system'
+/**
+ * Secret with the key for communication between the speakers. A step creates it once. If it were part of the declaration, each apply would
+ * replace the key and disconnect the speakers from each other.
+ */
+export const memberlistSecret = 'memberlist'
+export const gossipPort = 7946
+export const metricsPort = 7472
+
+const namespace = metallbNamespace
+const labelsOf = (component: string): Record<string, string> => ({ app: 'metallb', component })
+
+const rbac = (component: string, clusterRules: object[], ownRules: object[]): KubernetesObject[] => {
+  const account = { apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: component, namespace } }
+  return [
+    account,
+    ...permit(account, role(`${namespace}:${component}`, clusterRules)),
+    ...permit(account, role(component, ownRules, namespace)),
+  ]
+}
+
+/** All configuration objects. The programs write only their status. */
+const configured = rule(
+  'metallb.io',
+  ['ipaddresspools', 'l2advertisements', 'bgpadvertisements', 'bgppeers', 'bfdprofiles', 'communities'],
+  read,
+)
+const events = rule('', ['events'], ['create', 'patch'])
+
+const controllerRules = rbac(
+  'controller',
+  [
+    rule('', ['services', 'namespaces'], read),
+    rule('', ['nodes'], ['list', 'watch']),
+    rule('', ['services/status'], ['update', 'patch']),
+    events,
+  ],
+  [configured, rule('metallb.io', ['ipaddresspools/status'], ['update', 'patch']), rule('', ['secrets', 'configmaps'], read)],
+)
+
+const speakerRules = rbac(
+  'speaker',
+  [
+    rule('', ['services', 'endpoints', 'nodes', 'namespaces'], read),
+    rule('discovery.k8s.io', ['endpointslices'], read),
+    rule('metallb.io', ['servicel2statuses', 'servicel2statuses/status'], ['*']),
+    events,
+  ],
+  [
+    configured,
+    rule('', ['pods', 'secrets', 'configmaps'], read),
+    rule('metallb.io', ['servicebgpstatuses', 'servicebgpstatuses/status'], ['*']),
+  ],
+)
+
+const probe = (periodSeconds: number, failureThreshold: number): object => ({
+  httpGet: { path: '/metrics', port: 'metrics' },
+  periodSeconds,
+  timeoutSeconds: 2,
+  failureThreshold,
+})
+
+const probes = { readinessProbe: probe(2, 3), livenessProbe: { ...probe(10, 6), initialDelaySeconds: 30 } }
+
+/**
+ * One replica is sufficient, because it only assigns addresses. Announced addresses stay announced without it. Its webhooks, which validate
+ * pools, are off: they would need a certificate, and would reject every change while the only pod is down. quorate validates the pools of
+ * the cluster file itself.
+ */
+const controller: KubernetesObject = {
+  apiVersion: 'apps/v1',
+  kind: 'Deployment',
+  metadata: { name: 'controller', namespace, labels: labelsOf('controller') },
+  spec: {
+    replicas: 1,
+    revisionHistoryLimit: 3,
+    selector: { matchLabels: labelsOf('controller') },
+    template: {
+      metadata: { labels: labelsOf('controller') },
+      spec: {
+        priorityClassName: 'system-cluster-critical',
+        serviceAccountName: 'controller',
+        terminationGracePeriodSeconds: 0,
+        nodeSelector: { 'kubernetes.io/os': 'linux' },
+        securityContext: { runAsNonRoot: true, runAsUser: 65534, fsGroup: 65534, seccompProfile: { type: 'RuntimeDefault' } },
+        containers: [
+          {
+            name: 'controller',
+            image: `quay.io/metallb/controller:${metallbVersion}`,
+            imagePullPolicy: 'IfNotPresent',
+            args: [`--port=${metricsPort}`, '--log-level=info', '--webhook-mode=disabled'],
+            ports: [{ name: 'metrics', containerPort: metricsPort }],
+            ...probes,
+            securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] }, readOnlyRootFilesystem: true },
+          },
+        ],
+      },
+    },
+  },
+}
+
+const fromField = (name: string, fieldPath: string): object => ({ name, valueFrom: { fieldRef: { fieldPath } } })
+
+/**
+ * Runs on every node with ordinary pods and responds to ARP for the addresses of its node. The speakers detect a failed speaker within
+ * seconds, without the API.
+ */
+const speaker: KubernetesObject = {
+  apiVersion: 'apps/v1',
+  kind: 'DaemonSet',
+  metadata: { name: 'speaker', namespace, labels: labelsOf('speaker') },
+  spec: {
+    selector: { matchLabels: labelsOf('speaker') },
+    template: {
+      metadata: { labels: labelsOf('speaker') },
+      spec: {
+        priorityClassName: 'system-node-critical',
+        serviceAccountName: 'speaker',
+        hostNetwork: true,
+        terminationGracePeriodSeconds: 2,
+        nodeSelector: { 'kubernetes.io/os': 'linux' },
+        containers: [
+          {
+            name: 'speaker',
+            image: `quay.io/metallb/speaker:${metallbVersion}`,
+            imagePullPolicy: 'IfNotPresent',
+            args: [`--port=${metricsPort}`, '--log-level=info'],
+            env: [
+              fromField('METALLB_NODE_NAME', 'spec.nodeName'),
+              fromField('METALLB_POD_NAME', 'metadata.name'),
+              fromField('METALLB_HOST', 'status.hostIP'),
+              fromField('METALLB_ML_BIND_ADDR', 'status.podIP'),
+              { name: 'METALLB_ML_LABELS', value: 'app=metallb,component=speaker' },
+              { name: 'METALLB_ML_SECRET_KEY_PATH', value: '/etc/ml_secret_key' },
+            ],
+            ports: [
+              { name: 'metrics', containerPort: metricsPort },
+              { name: 'gossip-tcp', containerPort: gossipPort },
+              { name: 'gossip-udp', containerPort: gossipPort, protocol: 'UDP' },
+            ],
+            ...probes,
+            securityContext: {
+              allowPrivilegeEscalation: false,
+              capabilities: { add: ['NET_RAW'], drop: ['ALL'] },
+              readOnlyRootFilesystem: true,
+            },
+            volumeMounts: [
+              { name: 'memberlist', mountPath: '/etc/ml_secret_key', readOnly: true },
+              { name: 'exclude', mountPath: '/etc/metallb', readOnly: true },
+            ],
+          },
+        ],
+        volumes: [
+          { name: 'memberlist', secret: { secretName: memberlistSecret, defaultMode: 0o440 } },
+          { name: 'exclude', configMap: { name: 'metallb-excludel2' } },
+        ],
+      },
+    },
+  },
+}
+
+/** Interfaces of pods and other software, where outside clients cannot receive a response. */
+const exclude: KubernetesObject = {
+  apiVersion: 'v1',
+  kind: 'ConfigMap',
+  metadata: { name: 'metallb-excludel2', namespace },
+  data: {
+    'excludel2.yaml': `announcedInterfacesToExclude: ${JSON.stringify(['^lo$', '^cni', '^veth', '^docker', '^virbr', '^cali', '^flannel', '^tunl', '^kube-'])}\n`,
+  },
+}
+
+const poolObjects = (addresses: readonly string[]): KubernetesObject[] => [
+  {
+    apiVersion: 'metallb.io/v1beta1',
+    kind: 'IPAddressPool',
+    metadata: { name: 'quorate', namespace },
+    spec: { addresses: [...addresses], autoAssign: true },
+  },
+  {
+    apiVersion: 'metallb.io/v1beta1',
+    kind: 'L2Advertisement',
+    metadata: { name: 'quorate', namespace },
+    spec: { ipAddressPools: ['quorate'] },
+  },
+]
+
+/** MetalLB in layer-2 mode with the pool of the file. Nothing without a pool. */
+export const metallbObjects = (cluster: Cluster): KubernetesObject[] => {
+  if (!cluster.loadBalancer) return []
+  const privileged = { 'pod-security.kubernetes.io/enforce': 'privileged' }
+  return [
+    { apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace, labels: privileged } },
+    ...metallbKinds(),
+    ...controllerRules,
+    ...speakerRules,
+    exclude,
+    controller,
+    speaker,
+    ...poolObjects(cluster.loadBalancer.addressPool),
+  ]
+}

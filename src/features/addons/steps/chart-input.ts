@@ -1,0 +1,69 @@
+import { readdir, readFile, stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import { sha256 } from '../../../base/sha256.js'
+import { looseDocuments } from '../../../config/loose-yaml.js'
+import { readSecret } from '../../../config/secret.js'
+import { isMapping } from '../../../config/walk.js'
+import { hidden, hideSecrets } from '../../../steps/edits/hide-secrets.js'
+import type { Chart } from '../settings.js'
+
+/** What helm gets for a chart. */
+export interface ChartInput {
+  args: string[]
+  stdin: string
+  /** Texts that no message may contain. */
+  secrets: string[]
+  /** Changes with everything that decides the objects, but not with the place of the files. */
+  digest: string
+}
+
+const withValue = (values: unknown, [key, ...rest]: readonly string[], value: string): unknown => {
+  if (key === undefined) return value
+  const parent = isMapping(values) ? values : {}
+  return { ...parent, [key]: withValue(parent[key], rest, value) }
+}
+
+const digestsOf = async (path: string): Promise<unknown> => {
+  if (!(await stat(path)).isDirectory()) return sha256(await readFile(path))
+  const names = (await readdir(path)).filter((name) => !name.startsWith('.git')).sort()
+  return Promise.all(names.map(async (name) => [name, await digestsOf(join(path, name))]))
+}
+
+const textsIn = (value: unknown): string[] =>
+  typeof value === 'object' ? Object.values(value ?? {}).flatMap(textsIn) : typeof value === 'string' ? [value] : []
+
+/** Any text in a file of values can be a secret. Hiding the short ones would make messages unreadable. */
+const possibleSecrets = (file: string): string[] =>
+  textsIn(looseDocuments(file).map((document) => document.toJS({ maxAliasCount: 10_000 }))).filter(({ length }) => length >= 6)
+
+export const hasSecrets = ({ valuesFiles = [], secretValues = {} }: Chart): boolean =>
+  valuesFiles.length + Object.keys(secretValues).length > 0
+
+/** Reads the files and secrets of a chart. Throws secret-missing. */
+export const inputOf = async (entry: Chart): Promise<ChartInput> => {
+  const { name, chart, repository, version, path, valuesFiles = [], values = {}, secretValues = {} } = entry
+  const secrets = Object.entries(secretValues).map(
+    ([key, source]) => [key, readSecret(source, `secretValues.${key} of the chart ${name}`)] as const,
+  )
+  const stdin = JSON.stringify(secrets.reduce<unknown>((all, [key, value]) => withValue(all, key.split('.'), value), values))
+  const files = await Promise.all(valuesFiles.map((file) => readFile(file, 'utf8')))
+  return {
+    args: [
+      path ?? chart ?? '',
+      ...(repository ? [`--repo=${repository}`] : []),
+      ...(version ? [`--version=${version}`] : []),
+      // helm reads this flag as a line of CSV.
+      ...valuesFiles.map((file) => `--values="${file.replaceAll('"', '""')}"`),
+      '--values=-',
+    ],
+    stdin,
+    secrets: [...secrets.map(([, value]) => value), ...files.flatMap(possibleSecrets)],
+    digest: sha256(JSON.stringify([path ? await digestsOf(path) : [chart, repository, version], files, stdin])),
+  }
+}
+
+export const withoutSecrets = (text: string, secrets: readonly string[]): string => {
+  const forms = secrets.flatMap((secret) => [secret, JSON.stringify(secret).slice(1, -1), Buffer.from(secret).toString('base64')])
+  const shown = forms.sort((a, b) => b.length - a.length).reduce((rest, form) => rest.replaceAll(form, hidden), text)
+  return hideSecrets(shown).join('\n')
+}

@@ -1,0 +1,94 @@
+import { once } from 'node:events'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { type AddressInfo, createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pipeline } from 'node:stream'
+import type { KubernetesTarget } from '../../../client/kubernetes.js'
+import { clip } from '../../../client/kubernetes-error.js'
+import { runProcess } from '../../../machine/process.js'
+import { problemError } from '../../../model/problem.js'
+import { requireApi } from '../../../steps/ask-api.js'
+import type { StepContext } from '../../../steps/context.js'
+import { timeoutSecondsOf } from './apply.js'
+import { withoutSecrets } from './chart-input.js'
+
+export interface HelmCall {
+  verb: 'upgrade' | 'template' | 'show' | 'uninstall'
+  release: { name: string; namespace: string }
+  args: readonly string[]
+  stdin?: string
+  /** Texts that no message may contain. */
+  secrets?: readonly string[]
+  /** Further causes of a failure. */
+  explain?: () => Promise<string[]>
+}
+
+const base64 = (text = ''): string => Buffer.from(text).toString('base64')
+
+const kubeconfigFor = ({ tls, serverName = 'kubernetes' }: KubernetesTarget, port: number): string =>
+  JSON.stringify({
+    apiVersion: 'v1',
+    kind: 'Config',
+    'current-context': 'quorate',
+    contexts: [{ name: 'quorate', context: { cluster: 'quorate', user: 'quorate' } }],
+    clusters: [
+      {
+        name: 'quorate',
+        cluster: { server: `https://127.0.0.1:${port}`, 'tls-server-name': serverName, 'certificate-authority-data': base64(tls.ca) },
+      },
+    ],
+    users: [{ name: 'quorate', user: { 'client-certificate-data': base64(tls.cert), 'client-key-data': base64(tls.key) } }],
+  })
+
+/** A kubeconfig for the time of `use`. Its port leads to an API server as quorate reaches it: in a lab, or behind a jump host. */
+const withKubeconfig = async <T>(ctx: StepContext, use: (path: string) => Promise<T>): Promise<T> => {
+  const connect = async () => {
+    const { dial, host, port } = (await requireApi(ctx)).target
+    return dial(host, port, { timeoutMs: 10_000 })
+  }
+  const relay = createServer((socket) => {
+    socket.on('error', () => undefined)
+    connect()
+      .catch(() => {
+        ctx.forgetApi()
+        return connect()
+      })
+      .then(
+        (server) => pipeline(socket, server, socket, () => undefined),
+        () => socket.destroy(),
+      )
+  })
+  const { target } = await requireApi(ctx)
+  const dir = await mkdtemp(join(tmpdir(), 'quorate-helm-'))
+  try {
+    await once(relay.listen(0, '127.0.0.1'), 'listening')
+    await writeFile(join(dir, 'kubeconfig'), kubeconfigFor(target, (relay.address() as AddressInfo).port), { mode: 0o600 })
+    return await use(join(dir, 'kubeconfig'))
+  } finally {
+    relay.close()
+    await rm(dir, { recursive: true, force: true })
+  }
+}
+
+/** Runs the helm of this computer for one release, and returns its output. Throws helm-missing, helm-failed. */
+export const runHelm = (ctx: StepContext, { verb, release, args, stdin = '', secrets = [], explain }: HelmCall): Promise<string> =>
+  withKubeconfig(ctx, async (kubeconfig) => {
+    // These would select another cluster or another store, or print the values.
+    const unset = Object.keys(process.env).flatMap((name) => (/^HELM_(KUBE|DRIVER|DEBUG)/.test(name) ? ['-u', name] : []))
+    const seconds = timeoutSecondsOf(ctx)
+    const common = [`--kubeconfig=${kubeconfig}`, `--namespace=${release.namespace}`, `--timeout=${seconds}s`]
+    const words = verb === 'show' ? args : [release.name, ...args, ...common]
+    const { exit, stdout, stderr } = await runProcess(['env', ...unset, 'helm', verb, ...words], {
+      stdin,
+      allowFailure: true,
+      // helm's limit counts separately for the hooks before, the objects and the hooks after.
+      timeoutMs: (3 * seconds + 300) * 1000,
+      ...(ctx.signal ? { signal: ctx.signal } : {}),
+    })
+    if (exit === 0) return stdout
+    const name = `${release.namespace}/${release.name}`
+    if (exit === 127) throw problemError('helm-missing', { release: name })
+    const said = clip(withoutSecrets(stderr.slice(Math.max(0, stderr.search(/^Error: /m))).trim(), secrets), 800)
+    throw problemError('helm-failed', { verb, release: name, said: [said, ...((await explain?.()) ?? [])].join('\n') })
+  })

@@ -1,0 +1,50 @@
+import type { CheckResult } from '../../../model/check.js'
+import type { ClientFigures } from '../../../model/event.js'
+import { problemError } from '../../../model/problem.js'
+import { requireRunning } from '../../../operate/access/running.js'
+import { findTarget } from '../../../operate/access/target.js'
+import type { Context } from '../../../operate/change/context.js'
+import { change } from '../../../operate/change/path.js'
+import type { ApplyOptions } from '../../../operate/options.js'
+import { outcomeOfApply, proposalToApply } from '../../../operate/reconcile/applying.js'
+import { withoutOtherEdits } from '../../../operate/reconcile/other-edits.js'
+import { type ApplyResult, reconcile } from '../../../operate/reconcile/reconcile.js'
+import { encryptsSecrets, hasOwnEncryption } from '../../hardening/model.js'
+import { keepEncryption, makeKey, reading } from '../pki.js'
+import { readEncryption } from '../render.js'
+
+export interface KeyRotated {
+  cluster: string
+  /** The name of the new key, with which the stored form of each Secret begins. */
+  key: string
+  ms: number
+  clients: ClientFigures[]
+  checks: CheckResult[]
+}
+
+/**
+ * Replaces the key of Secrets in the phases of features/encryption/pki.ts. After an interruption, another call continues, and so does `apply`. Throws
+ * secrets-not-encrypted and cluster-unhealthy before any change, and the errors of `apply`.
+ */
+export const rotateKey = async (file: string | undefined, options: ApplyOptions): Promise<KeyRotated> => {
+  const target = await withoutOtherEdits(await findTarget(file, options.emit), options.emit)
+  const { cluster, state } = target
+  await requireRunning(target, 'secrets rotate-key NAME')
+  const run = async (context: Context<ApplyOptions>): Promise<ApplyResult> => {
+    const from = await readEncryption(state.pki)
+    if (!from || !encryptsSecrets(cluster)) {
+      const reason = hasOwnEncryption(cluster) ? 'it uses your own encryption-provider-config' : 'it does not have the hardened profile'
+      throw problemError('secrets-not-encrypted', { cluster: cluster.name, reason })
+    }
+    const isBegun = from.rotates === true || from.next !== undefined
+    const text = isBegun ? 'continues the change of the key that was interrupted' : 'all API servers get the new key, only for reading'
+    options.emit({ type: 'note', level: 'info', text })
+    await keepEncryption(state.pki, { ...(isBegun ? from : reading(from, makeKey())), rotates: true })
+    return reconcile(context, { measure: true })
+  }
+  const before = await readEncryption(state.pki)
+  const needsHealth = encryptsSecrets(cluster) && !before?.rotates && before?.next === undefined
+  const command = { ...proposalToApply({ file, needsHealth }), verb: 'secrets rotate-key', run, outcomeOf: outcomeOfApply }
+  const { ms, clients = [], checks } = await change(command, target, options)
+  return { cluster: cluster.name, key: (await readEncryption(state.pki))?.forms[0] ?? '', ms, clients, checks }
+}

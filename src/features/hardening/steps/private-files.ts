@@ -1,0 +1,38 @@
+import { guestScript } from '../../../machine/guest-script.js'
+import { kubeletUnitPath } from '../../../render/systemd.js'
+import { kubeletConfigPath } from '../../../render/worker-kubelet.js'
+import type { StepContext } from '../../../steps/context.js'
+import type { StepWork } from '../../../steps/step.js'
+import { sharedKeysPath } from '../../encryption/render.js'
+import { encryptsSecrets, isHardened } from '../model.js'
+
+/** CIS 1.1.1 to 1.1.9, 4.1.1 and 4.1.9. kubeadm and the network plugin write some of them for everybody. */
+const privatePatterns = [
+  '/etc/kubernetes/manifests/*.yaml',
+  '/etc/cni/net.d/*',
+  kubeletUnitPath,
+  `${kubeletUnitPath}.d/*.conf`,
+  kubeletConfigPath,
+]
+
+const wrongFiles = async ({ cluster, fleet }: StepContext, machine: string, repairs: boolean): Promise<string[]> => {
+  const parameters = {
+    private: isHardened(cluster) ? privatePatterns.join(' ') : '',
+    left: encryptsSecrets(cluster) ? '' : sharedKeysPath,
+    repairs: repairs ? 'yes' : '',
+  }
+  const { stdout } = await fleet.machine(machine).sh(guestScript('steps/private-files.sh', parameters), { timeoutMs: 30_000 })
+  return stdout.split('\n').filter(Boolean)
+}
+
+/** Corrects the modes of files on a node. Removes the keys of Secrets when no API server uses them. */
+export const protectFiles: StepWork = {
+  observe: async (ctx, machine) => {
+    if (!(await ctx.facts(machine)).reachable) return { state: 'todo', reason: 'does not answer' }
+    const paths = await wrongFiles(ctx, machine, false)
+    return paths.length > 0 ? { state: 'todo', reason: paths.join(', ') } : { state: 'done' }
+  },
+  run: async (ctx, machine) => {
+    await wrongFiles(ctx, machine, true)
+  },
+}

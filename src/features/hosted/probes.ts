@@ -1,0 +1,32 @@
+import { pause } from '../../base/clock.js'
+import type { Cluster } from '../../model/cluster.js'
+import type { FirstAnswer } from '../../observe/first-answer.js'
+import { observeHosted, podsOf } from './observe.js'
+
+/** Nodes on which the components of a hosted control plane run. */
+export interface HostedPods {
+  /** Node of a pod, including deleted pods that were observed before. */
+  nodeOf(pod: string): string | undefined
+  /** Nodes with a running API server, from the last request to the host cluster. */
+  apiServers(): string[]
+}
+
+/** Pods rarely change their node, and the host cluster should not be loaded. */
+const everyMs = 2000
+
+/** Queries the host cluster repeatedly until the signal aborts. Never throws. */
+export const followHostedPods = (cluster: Cluster, host: FirstAnswer, signal: AbortSignal): HostedPods => {
+  const nodes = new Map<string, string>()
+  let servers: string[] = []
+  const follow = async (): Promise<void> => {
+    while (!signal.aborted) {
+      const facts = await observeHosted(cluster, host, { deadlineMs: everyMs, signal }).catch(() => undefined)
+      for (const { name, node } of facts?.pods ?? []) if (node !== undefined) nodes.set(name, node)
+      if (facts)
+        servers = podsOf(facts, 'kube-apiserver').flatMap(({ node, phase }) => (phase === 'Running' && node !== undefined ? [node] : []))
+      await pause(everyMs, signal)
+    }
+  }
+  void follow()
+  return { nodeOf: (pod) => nodes.get(pod), apiServers: () => [...new Set(servers)].sort() }
+}

@@ -1,0 +1,56 @@
+import { until } from '../../../base/until.js'
+import type { KubernetesClient } from '../../../client/kubernetes.js'
+import type { Machine } from '../../../machine/machine.js'
+import { isSilence } from '../../../machine/ssh-errors.js'
+import { nodes } from '../../../model/cluster.js'
+import { problemError } from '../../../model/problem.js'
+import { nodeFactsOf } from '../../../observe/objects.js'
+import type { HostAccess, StepContext } from '../../../steps/context.js'
+
+export const hostOf = (ctx: StepContext): HostAccess => {
+  if (!ctx.host) throw problemError('unexpected-step-error', { reason: 'no host cluster' })
+  return ctx.host
+}
+
+/** Nodes of the host cluster that can run pods. */
+export const readyNodes = async (client: KubernetesClient): Promise<Set<string>> => {
+  const { items } = await client.list('/api/v1/nodes')
+  return new Set(items.map(nodeFactsOf).flatMap((one) => (one.ready ? [one.name] : [])))
+}
+
+/** Kubernetes reports a failed node as NotReady after 40 s by default. */
+const patience = { everyMs: 1000, withinMs: 60_000, passing: isSilence }
+
+/**
+ * Changes these nodes of the host cluster, in parallel. Skips a failed node, because the hosted cluster may need this change to survive the
+ * failure: the node does not respond and is not Ready. Throws the error of a node that may still run pods, or if no node is left.
+ */
+export const onHostNodes = async (ctx: StepContext, names: readonly string[], change: (node: Machine) => Promise<void>): Promise<void> => {
+  const { cluster, fleet, api } = hostOf(ctx)
+  const mayServe = async (name: string): Promise<boolean> => {
+    const ready = await api(5000).then((client) => client && readyNodes(client).catch(() => undefined))
+    return !ready || ready.has(name)
+  }
+  const changed = names.map((name) =>
+    until<{ name: string; error?: unknown }>(
+      { ...patience, signal: ctx.signal },
+      async () => {
+        try {
+          await change(fleet.machine(name))
+          return { name }
+        } catch (error) {
+          if (!isSilence(error) || (await mayServe(name))) throw error
+          return { name, error }
+        }
+      },
+      (last) => {
+        throw last
+      },
+    ),
+  )
+  const failed = (await Promise.all(changed)).filter(({ error }) => error !== undefined)
+  if (failed.length === 0) return
+  if (failed.length === nodes(cluster).length) throw failed[0]?.error
+  const text = `skipped ${failed.map(({ name }) => name).join(', ')} of the host cluster ${cluster.name}: no answer, and not Ready. Run the same command again after the repair`
+  ctx.emit({ type: 'note', level: 'warning', text })
+}

@@ -1,0 +1,152 @@
+import { machineMetrics as gauge } from '../model.js'
+import { type Alert, cluster, machine } from './alert.js'
+import { perMachine, recorded, survived, up, working } from './recording.js'
+
+/** Longer than quorate waits for a reboot and the node after it (src/steps/reboot.ts). Alerts are per machine, so turns do not add up. */
+export const lostInstanceFor = '20m'
+/** Longer than a failover, and than the restart of the only instance of a layer. */
+export const outageFor = '3m'
+
+const apply = 'quorate apply FILE (in a lab: quorate up FILE)'
+const unseen = `max by (cluster) (${recorded.answers}) == 0`
+/** A worker has only its proxy, whose silence says nothing about the machine. */
+const machineDown = `${recorded.answers} == 0 and on (cluster, machine) ${up('machine')}`
+const proxyDown = `${perMachine(up('haproxy'))} == 0`
+const holders = `sum by (cluster) (${gauge.balancerHolds})`
+
+const because = {
+  unseen: `on (cluster) ${unseen}`,
+  machineDown: `on (cluster, machine) (${machineDown})`,
+  noQuorum: `on (cluster) ${survived('etcd')} < 0`,
+}
+/** The machine answers, but not with its own gauges. */
+const gaugesMissing = `${up('machine')} == 0 and on (cluster, machine) ${recorded.answers} == 1`
+
+/** The cluster does not serve its clients. */
+export const outageAlerts: readonly Alert[] = [
+  {
+    name: 'QuorateClusterUnreachable',
+    severity: 'critical',
+    when: unseen,
+    for: outageFor,
+    summary: `Prometheus reaches no machine of ${cluster}.`,
+    command: `quorate status ${cluster}`,
+    problem: 'metrics-not-scraped',
+  },
+  {
+    name: 'QuorateEtcdQuorumLost',
+    severity: 'critical',
+    when: `max by (cluster) (${survived('etcd')}) < 0`,
+    unless: [because.unseen],
+    for: outageFor,
+    summary: `etcd of ${cluster} has no quorum, so the cluster accepts no changes.`,
+    command: `quorate etcd status ${cluster}`,
+    problem: 'etcd-quorum-missing',
+  },
+  {
+    name: 'QuorateApiDown',
+    severity: 'critical',
+    when: `max by (cluster) (${survived('api-server')}) < 0`,
+    unless: [because.unseen, because.noQuorum],
+    for: outageFor,
+    summary: `No API server of ${cluster} is ready.`,
+    command: `quorate status ${cluster}`,
+    problem: 'api-server-not-ready',
+  },
+  {
+    name: 'QuorateVirtualIpUnassigned',
+    severity: 'critical',
+    when: `(${holders} or max by (cluster) (${gauge.balancersNeeded}) * 0) == 0`,
+    // A machine without metrics may be the holder. If it were dead, the balancers that are ready would have taken the address.
+    unless: [`on (cluster) (${gaugesMissing})`, `on (cluster) (${up('machine')} == 0 and on (cluster) ${survived('balancer')} >= 0)`],
+    for: outageFor,
+    summary: `No balancer of ${cluster} has the virtual IP, so clients cannot reach the API.`,
+    command: `quorate check ${cluster}`,
+    problem: 'virtual-ip-unassigned',
+  },
+  {
+    name: 'QuorateVirtualIpDuplicated',
+    severity: 'critical',
+    when: `${holders} > 1`,
+    for: outageFor,
+    summary: `{{ $value }} balancers of ${cluster} have the virtual IP.`,
+    command: `quorate check ${cluster}`,
+    problem: 'virtual-ip-duplicated',
+  },
+]
+
+const lost = { severity: 'warning', for: lostInstanceFor } as const
+
+/** The cluster has lost redundancy. */
+export const instanceAlerts: readonly Alert[] = [
+  {
+    ...lost,
+    name: 'QuorateMachineDown',
+    when: machineDown,
+    unless: [because.unseen],
+    summary: `The machine ${machine} of ${cluster} does not answer.`,
+    command: `quorate status ${cluster}`,
+    problem: 'machine-not-answering',
+  },
+  {
+    ...lost,
+    name: 'QuorateEtcdMemberDown',
+    when: `${perMachine(working('etcd'))} == 0`,
+    // Without a quorum, the remaining members have no leader.
+    unless: [because.machineDown, `on (cluster, machine) (${up('etcd')} == 1 and ${because.noQuorum})`],
+    summary: `The etcd member on ${machine} of ${cluster} is down, has no leader or does not vote.`,
+    command: apply,
+    problem: 'etcd-member-not-running',
+  },
+  {
+    ...lost,
+    name: 'QuorateApiServerDown',
+    when: `${perMachine(working('api-server'))} == 0`,
+    unless: [because.machineDown, `on (cluster, machine) ${working('etcd')} == 0`, `on (cluster) ${survived('api-server')} < 0`],
+    summary: `The API server on ${machine} of ${cluster} is not ready.`,
+    command: apply,
+    problem: 'api-server-not-ready',
+  },
+  {
+    ...lost,
+    name: 'QuorateProxyDown',
+    when: proxyDown,
+    unless: [because.unseen, because.machineDown],
+    summary: `haproxy on ${machine} of ${cluster} does not answer.`,
+    command: apply,
+    problem: 'balancer-not-running',
+  },
+  {
+    ...lost,
+    name: 'QuorateBalancerCannotTakeOver',
+    when: `${perMachine(working('balancer'))} == 0`,
+    unless: [`on (cluster, machine) ${proxyDown}`, `on (cluster) ${holders} == 0`],
+    summary: `The balancer ${machine} of ${cluster} cannot take over the virtual IP.`,
+    command: `quorate check ${cluster}`,
+    problem: 'balancer-cannot-take-over',
+  },
+  {
+    ...lost,
+    name: 'QuorateBackendDown',
+    when: `count by (cluster, server) (${recorded.backend} == 0) and max by (cluster, server) (${recorded.backend}) == 1`,
+    summary: `The API server on {{ $labels.server }} of ${cluster} is ready, but haproxy on {{ $value }} of the machines does not reach it.`,
+    command: `quorate check ${cluster}`,
+    problem: 'balancer-backend-down',
+  },
+]
+
+/** A target does not answer, although its program works. */
+export const metricsMissing: Alert = {
+  ...lost,
+  name: 'QuorateMetricsMissing',
+  when: [
+    'count by (cluster, job) (',
+    `  (${gaugesMissing})`,
+    `  or (${up('apiserver')} == 0 and on (cluster, machine) ${working('api-server')} == 1)`,
+    `  or ${up('exporter')} == 0`,
+    ')',
+  ].join('\n'),
+  summary: `Prometheus cannot scrape {{ $value }} of the targets of {{ $labels.job }} in ${cluster}, so other alerts can be missing.`,
+  command: 'quorate explain Q7602',
+  problem: 'metrics-not-scraped',
+}

@@ -1,0 +1,81 @@
+import type { KubernetesObject } from '../../../client/kubernetes-object.js'
+import { type Addon, permit, role } from '../../addons/render/addon.js'
+import {
+  hasMetrics,
+  jobName,
+  metricsAccount,
+  metricsNamespace,
+  metricsPorts,
+  metricsServiceLabel,
+  type ScrapeJob,
+  type ScrapeTarget,
+  scrapeJobs,
+  scrapeTargets,
+} from '../model.js'
+
+const account: KubernetesObject = {
+  apiVersion: 'v1',
+  kind: 'ServiceAccount',
+  metadata: { name: metricsAccount, namespace: metricsNamespace },
+}
+
+/** Kubernetes fills it with a token that does not expire: a Prometheus outside the cluster cannot renew one. */
+const token: KubernetesObject = {
+  apiVersion: 'v1',
+  kind: 'Secret',
+  metadata: { ...account.metadata, annotations: { 'kubernetes.io/service-account.name': metricsAccount } },
+  type: 'kubernetes.io/service-account-token',
+}
+
+/** Kubernetes accepts only one DNS label here. */
+const hostnameOf = ({ machine }: ScrapeTarget): object => (machine.includes('.') ? {} : { hostname: machine })
+
+/** Prometheus reads Endpoints or EndpointSlices. A dead machine stays in both, so that its scrape fails. */
+const serviceOf = (job: ScrapeJob, targets: readonly ScrapeTarget[]): KubernetesObject[] => {
+  if (targets.length === 0) return []
+  const name = jobName(job)
+  const metadata = (labels = {}): KubernetesObject['metadata'] => ({
+    name,
+    namespace: metricsNamespace,
+    labels: { [metricsServiceLabel]: name, ...labels },
+  })
+  const ports = [{ name: 'metrics', port: metricsPorts[job], protocol: 'TCP' }]
+  return [
+    { apiVersion: 'v1', kind: 'Service', metadata: metadata(), spec: { clusterIP: 'None', ports } },
+    {
+      apiVersion: 'discovery.k8s.io/v1',
+      kind: 'EndpointSlice',
+      metadata: metadata({ 'kubernetes.io/service-name': name, 'endpointslice.kubernetes.io/managed-by': 'quorate.dev' }),
+      addressType: 'IPv4',
+      endpoints: targets.map((one) => ({
+        addresses: [one.address],
+        conditions: { ready: true },
+        ...hostnameOf(one),
+        ...(one.zone && { zone: one.zone }),
+      })),
+      ports,
+    },
+    {
+      apiVersion: 'v1',
+      kind: 'Endpoints',
+      metadata: metadata({ 'endpointslice.kubernetes.io/skip-mirror': 'true' }),
+      subsets: [{ addresses: targets.map((one) => ({ ip: one.address, ...hostnameOf(one) })), ports }],
+    },
+  ]
+}
+
+/** The objects of `spec.metrics`: a token that may only read metrics, and a headless Service for each job. */
+export const scrapeAccess: Addon = {
+  isOn: hasMetrics,
+  objects: (cluster) => [
+    account,
+    token,
+    ...permit(account, role(metricsAccount, [{ nonResourceURLs: ['/metrics'], verbs: ['get'] }])),
+    ...scrapeJobs.flatMap((job) =>
+      serviceOf(
+        job,
+        scrapeTargets(cluster).filter((one) => one.job === job),
+      ),
+    ),
+  ],
+}

@@ -1,0 +1,115 @@
+import { sha256 } from '../../../base/sha256.js'
+import { readSecret } from '../../../config/secret.js'
+import { balancers, type Cluster, type MachineSpec } from '../../../model/cluster.js'
+import { libexec, type ManagedFile } from '../../../model/managed-file.js'
+import { proxyAlivePath, proxyAlivePort } from '../../../model/proxy.js'
+import { guestFile } from '../../../package.js'
+import { haproxyMetricsSocket } from '../../../render/haproxy.js'
+import { networkUnit } from '../../../render/routes.js'
+import { managerOf } from '../../../virtual-ip/managers.js'
+import { jobsOn, metricsPorts } from '../model.js'
+import { defaultStatsUser } from '../settings.js'
+
+const serveUnit = 'quorate-metrics.service'
+const collectUnit = 'quorate-metrics-collect.service'
+/** In the order of their start. */
+export const metricsUnits = [collectUnit, serveUnit]
+export const metricsUnitPath = (unit: string): string => `/etc/systemd/system/${unit}`
+
+const servePath = `${libexec}/metrics-serve`
+const collectPath = `${libexec}/metrics-collect`
+const readyPath = `${libexec}/balancer-ready`
+const userPath = '/etc/quorate/stats-user'
+const loginPath = '/etc/quorate/stats-login'
+/** Every file that a machine can have for its metrics. */
+export const metricsPaths = [servePath, collectPath, readyPath, userPath, loginPath, ...metricsUnits.map(metricsUnitPath)]
+
+const runtimeDirectory = 'quorate-metrics'
+const METRICS = `/run/${runtimeDirectory}/machine.prom`
+
+/** `settings` are further lines for the service. The limits keep it from competing with the programs of the cluster. */
+const service = (unit: string, description: string, path: string, variables: object, settings: readonly string[]): ManagedFile => ({
+  path: metricsUnitPath(unit),
+  unit,
+  content: `[Unit]
+Description=${description}
+After=${networkUnit}
+StartLimitIntervalSec=0
+
+[Service]
+Environment=${Object.entries(variables)
+    .map((pair) => pair.join('='))
+    .join(' ')}
+ExecStart=${path}
+SyslogIdentifier=${unit.replace('.service', '')}
+Restart=always
+RestartSec=5s
+Nice=10
+CPUQuota=25%
+MemoryMax=128M
+NoNewPrivileges=yes
+${settings.join('\n')}
+
+[Install]
+WantedBy=multi-user.target
+`,
+})
+
+const collectFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => {
+  const manager = managerOf(cluster)
+  const ready = machine.roles.includes('balancer') ? manager?.facts.ready : undefined
+  const ofBalancer = {
+    MACHINE: machine.name,
+    VIRTUAL_IP: cluster.endpoint.address,
+    PROXY_PORT: proxyAlivePort,
+    PROXY_PATH: proxyAlivePath,
+    READY: readyPath,
+  }
+  const variables = { METRICS, ...(manager && { NEEDED: manager.needed(balancers(cluster).length) }), ...(ready && ofBalancer) }
+  return [
+    { path: collectPath, content: guestFile('services/metrics-collect.pl'), mode: 0o755, unit: collectUnit },
+    ...(ready ? [{ path: readyPath, content: guestFile(ready), mode: 0o755 }] : []),
+    service(collectUnit, 'Collects the metrics of this machine', collectPath, variables, [
+      `RuntimeDirectory=${runtimeDirectory}`,
+      // A scrape succeeds while the service restarts.
+      'RuntimeDirectoryPreserve=restart',
+      'ProtectSystem=full',
+    ]),
+  ]
+}
+
+/** The salt is not random, so that the same password gives the same file. */
+const loginFiles = ({ name, metrics }: Cluster, { address }: MachineSpec): ManagedFile[] => {
+  if (!metrics?.statsPage) return []
+  const { user = defaultStatsUser, password } = metrics.statsPage
+  const salt = sha256(`stats ${name} ${address}`)
+  const content = (): string => {
+    const credentials = Buffer.from(`${user}:${readSecret(password, 'spec.metrics.statsPage.password')}`).toString('base64')
+    return `SALT=${salt}\nLOGIN=${sha256(salt + credentials)}\n`
+  }
+  return [{ path: userPath, content: `${user}\n`, filled: { path: loginPath, content, unit: serveUnit } }]
+}
+
+/** The services for the jobs `machine` and `haproxy`. No other unit depends on them, so their failure stops nothing. */
+export const metricsFiles = (cluster: Cluster, machine: MachineSpec): ManagedFile[] => {
+  const jobs = jobsOn(cluster, machine)
+  const [collects, relays] = [jobs.includes('machine'), jobs.includes('haproxy')]
+  if (!collects && !relays) return []
+  const login = relays ? loginFiles(cluster, machine) : []
+  const variables = {
+    ADDRESS: machine.address,
+    ...(collects && { MACHINE_PORT: metricsPorts.machine, METRICS }),
+    ...(relays && { HAPROXY_PORT: metricsPorts.haproxy, HAPROXY: haproxyMetricsSocket }),
+  }
+  return [
+    ...(collects ? collectFiles(cluster, machine) : []),
+    ...login,
+    { path: servePath, content: guestFile('services/metrics-serve.pl'), mode: 0o755, unit: serveUnit },
+    service(serveUnit, 'Serves metrics to Prometheus', servePath, variables, [
+      'Type=forking',
+      'DynamicUser=yes',
+      ...(relays ? ['SupplementaryGroups=haproxy'] : []),
+      ...(login.length > 0 ? [`EnvironmentFile=${loginPath}`] : []),
+    ]),
+  ]
+}

@@ -1,0 +1,48 @@
+import { parseAddress, parseCidr, within } from '../../../base/ipv4.js'
+import type { ApiEntry } from '../../../model/cluster.js'
+import { apiServerPort } from '../../../render/endpoint.js'
+import { type Draft, hostsWith } from './draft.js'
+import type { Entry } from './endpoint.js'
+
+interface EgressRule {
+  to?: { ipBlock?: { cidr: string; except?: string[] } }[]
+  ports?: { port?: number | string; endPort?: number }[]
+}
+
+const allows = ({ to = [], ports = [] }: EgressRule, { address, port }: ApiEntry): boolean => {
+  const contains = (cidr: string): boolean => {
+    const block = parseCidr(cidr)
+    return block !== undefined && within(parseAddress(address) ?? -1, block)
+  }
+  return (
+    (to.length === 0 || to.some(({ ipBlock }) => ipBlock && contains(ipBlock.cidr) && !ipBlock.except?.some(contains))) &&
+    (ports.length === 0 || ports.some(({ port: first = port, endPort = first }) => Number(first) <= port && port <= Number(endPort)))
+  )
+}
+
+/** The NetworkPolicies that let pods reach an API server, but not the endpoint. They see the address behind the Service kubernetes. */
+const policiesInTheWay = (draft: Draft, { address = '', port = apiServerPort }: Entry['endpoint']): string[] => {
+  const servers = hostsWith(draft, 'control-plane').map(({ machine }) => ({ address: machine.address, port: apiServerPort }))
+  return (draft.survey.api?.networkPolicies ?? []).flatMap(({ metadata, spec }) => {
+    const reaches = (entry: ApiEntry): boolean => (spec?.egress ?? []).some((rule: EgressRule) => allows(rule, entry))
+    return servers.some(reaches) && !reaches({ address, port }) ? [`${metadata.namespace}/${metadata.name}`] : []
+  })
+}
+
+/**
+ * Whether pods must continue to reach the API servers directly. Of the owner's load balancer, quorate does not know whether it is redundant,
+ * keeps idle connections, or lets a control plane reach itself.
+ */
+export const podsBypassBalancer = (draft: Draft, { balancer, endpoint }: Entry): boolean => {
+  if (hostsWith(draft, 'control-plane').length === 1) {
+    const names = policiesInTheWay(draft, {})
+    if (names.length > 0)
+      draft.notes.push(`Before you add control planes, allow the new endpoint in the NetworkPolicies ${names.join(', ')}.`)
+    return balancer === 'external'
+  }
+  if (!balancer.endsWith('-keepalived')) return true
+  const names = policiesInTheWay(draft, endpoint)
+  if (names.length > 0)
+    draft.notes.push(`Pods do not use the virtual IP, because the NetworkPolicies ${names.join(', ')} allow only the API servers.`)
+  return names.length > 0
+}

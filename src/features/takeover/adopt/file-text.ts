@@ -1,0 +1,47 @@
+import { posix } from 'node:path'
+import { Document, isMap, isScalar, visit } from 'yaml'
+import type { Mapping } from '../../../base/merge.js'
+import type { Folders } from './draft.js'
+
+const comments: Readonly<Record<string, string>> = {
+  kubernetesVersion: 'The version that runs. quorate upgrade changes it.',
+  timing:
+    "etcd and nodes keep kubeadm's times, but new pods leave a silent node after two minutes, instead of six.\nWith fast disks and machines in one room, fast shortens outages further.",
+  network: 'The subnets and the domain cannot change. Your network plugin stays yours.',
+  controlPlane: "Where the static pods differ from kubeadm's.",
+  kubelet: "Where all kubelets differ from kubeadm's.",
+  keep: 'What stays as it is. See also keep of each machine.',
+  machines: 'keep: the container runtime and the kubelet program stay until quorate upgrade drains the node.',
+}
+
+const oneHost = [
+  'Clients reach the API at one machine. To survive its loss:',
+  '  1. set address to a free address in the subnet of the machines, and balancer to haproxy-keepalived;',
+  '  2. have three machines with roles: [control-plane, etcd, balancer].',
+].join('\n')
+
+const asComment = (text: string): string => text.replace(/^/gm, ' ')
+
+/** The text of a cluster file, with comments. It names the files in `folders.plain` relative to itself, so that both can move. */
+export const fileText = (name: string, spec: Mapping, notes: readonly string[], folders: Folders): string => {
+  const content = { apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name }, spec }
+  const doc = new Document(content, { aliasDuplicateObjects: false })
+  doc.commentBefore = asComment(
+    ['A cluster of kubeadm, as quorate adopt found it. quorate plan shows what quorate apply would change.', ...notes].join('\n'),
+  )
+  const fields = doc.get('spec')
+  for (const { key } of isMap(fields) ? fields.items : []) {
+    if (!isScalar(key)) continue
+    const comment = key.value === 'endpoint' && spec.balancer === 'node-local' ? oneHost : comments[String(key.value)]
+    if (comment) key.commentBefore = asComment(comment)
+  }
+  visit(doc, {
+    Scalar: (_, node) => {
+      if (String(node.value).startsWith(`${folders.plain}/`)) node.value = posix.relative(posix.dirname(folders.plain), String(node.value))
+    },
+    Seq: (_, node) => {
+      node.flow = node.items.every((one) => isScalar(one) && String(one.value).length < 30)
+    },
+  })
+  return doc.toString({ lineWidth: 0, flowCollectionPadding: false })
+}

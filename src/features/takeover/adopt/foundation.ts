@@ -1,0 +1,137 @@
+import { ownProcessor } from '../../../base/processor.js'
+import { isSupported, supportedVersions } from '../../../config/versions.js'
+import { pacemakerRuns } from '../../../doctor/pacemaker/hosts.js'
+import { pkiDir } from '../../../model/managed-file.js'
+import { processOf, programOf, type Survey, type SurveyedHost } from '../../../model/survey.js'
+import { supportedSystems } from '../../../preflight/rules/system.js'
+import { type Draft, hostsWith, type Obstacle } from './draft.js'
+import { flaggedComponents } from './flag-files.js'
+import { staticPods } from './kubeadm-defaults.js'
+import { kubeletConfigOf } from './kubelet.js'
+import { manifestOn, manifestPath } from './manifest.js'
+
+const stay = 'go on with its own tools'
+
+const distributions: readonly [name: string, sign: RegExp][] = [
+  ['k3s', /k3s/],
+  ['RKE2', /rke2/],
+  ['k0s', /k0s/],
+  ['MicroK8s', /microk8s/],
+  ['OpenShift', /openshift|^(rhcos|scos) /],
+  ['Kubespray', /\/etc\/kubernetes\/(kubelet-config\.yaml|ssl\/)/],
+]
+
+/** The name of what has installed a host, if it is known and not plain kubeadm. */
+const distributionOf = ({ live }: SurveyedHost): string | undefined => {
+  const texts = [
+    live?.os ?? '',
+    ...(live?.processes ?? []).flatMap(({ program, executable, flags }) => [
+      program,
+      executable,
+      flags.config ?? '',
+      flags['client-ca-file'] ?? '',
+    ]),
+  ]
+  return distributions.find(([, sign]) => texts.some((text) => sign.test(text)))?.[0]
+}
+
+/** Why this is no kubeadm cluster whose settings could be read. The other obstacles would only follow from these. */
+export const otherKind = (survey: Survey): Obstacle[] => {
+  const [name] = survey.hosts.flatMap((host) => distributionOf(host) ?? [])
+  if (name) return [{ what: `the cluster was installed with ${name}, and quorate takes over only clusters of plain kubeadm`, next: stay }]
+  const servers = survey.hosts.flatMap((host) => programOf(host, 'kube-apiserver') ?? [])
+  if (servers.length > 0 && servers.every(({ manifest }) => !manifest))
+    return [{ what: 'the cluster was installed from binaries: its API servers are no static pods of kubeadm', next: stay }]
+  const { nodes, daemonSets, deployments, services, configMaps } = survey.api ?? {}
+  if (servers.length === 0 || !(nodes && daemonSets && deployments && services)) {
+    const reasons = survey.unexamined.map(({ what, reason }) => `${what}: ${reason}`).join('; ')
+    return [
+      {
+        what: `its API cannot be read${reasons ? ` (${reasons})` : ''}`,
+        next: 'name a control plane whose API server runs, and whose admin.conf works',
+      },
+    ]
+  }
+  return configMaps?.['kubeadm-config']
+    ? []
+    : [{ what: 'kubeadm did not install the cluster: there is no ConfigMap kubeadm-config', next: stay }]
+}
+
+const runtimes: Readonly<Record<string, string>> = { 'cri-o': 'CRI-O', docker: 'Docker Engine' }
+
+/** Checks machines, versions, runtimes and authorities. Returns the version of Kubernetes. */
+export const checkFoundation = (draft: Draft): string => {
+  const { survey, hosts, obstacles } = draft
+  const version = survey.api?.version ?? ''
+  if (!isSupported(version))
+    obstacles.push({
+      what: `the cluster runs Kubernetes ${version}, and quorate installs ${supportedVersions}`,
+      next: 'upgrade it with kubeadm first',
+    })
+  for (const { name, address, reason } of survey.unreached?.filter(
+    ({ roles }) => roles.includes('worker') || roles.includes('control-plane'),
+  ) ?? [])
+    obstacles.push({
+      machine: name,
+      what: `quorate cannot log in at ${address}: ${reason}`,
+      next: 'allow the same login there, or remove the machine from the cluster',
+    })
+  for (const host of hosts) {
+    const refuse = (what: string, next: string): void => void obstacles.push({ machine: host.name, what, next })
+    const node = survey.api?.nodes?.find(({ metadata }) => metadata.name === host.name)
+    const { containerRuntimeVersion = 'containerd', kubeletVersion = version } = node?.status?.nodeInfo ?? {}
+    const [runtime] = containerRuntimeVersion.split(':')
+    const { os, processor } = host.live
+    const [system = '', release = ''] = os.split(' ')
+    const releases = supportedSystems[system]
+    if (!releases) refuse(`it runs ${os}, and quorate installs on Debian and Ubuntu`, 'replace the machine')
+    else if (Number.parseFloat(release) < Number(releases[0]))
+      refuse(`it runs ${os}, and quorate needs ${releases[0]} or later`, 'upgrade its operating system')
+    if (processor !== ownProcessor())
+      refuse(
+        `its processor is ${processor}, and this computer has the programs for ${ownProcessor()}`,
+        'run quorate on a computer with the processor type of all machines',
+      )
+    if (runtime !== 'containerd')
+      refuse(
+        `its container runtime is ${runtimes[runtime] ?? runtime}, and quorate supports only containerd`,
+        'migrate the node to containerd',
+      )
+    if (kubeletVersion !== version)
+      refuse(`its kubelet has ${kubeletVersion}, and the API server ${version}`, 'complete the upgrade with kubeadm')
+    if (!node) continue
+    for (const program of ['kubelet', 'containerd', 'etcd'].filter((one) => pacemakerRuns(host, one)))
+      refuse(
+        `Pacemaker starts and stops its ${program}, which quorate has to restart`,
+        'remove that resource from Pacemaker, and enable the service',
+      )
+    if (programOf(host, 'pacemaker'))
+      draft.notes.push('Pacemaker stays yours. quorate does not know its majority or its fencing when it reboots or removes a machine.')
+    const config = kubeletConfigOf(host)
+    const socket = processOf(host, 'kubelet')?.flags['container-runtime-endpoint'] ?? config?.containerRuntimeEndpoint
+    if (!config) refuse('its kubelet does not run, or has no configuration file', 'start the kubelet, or delete the node')
+    else if (runtime === 'containerd' && socket && !/^(unix:\/\/)?(\/var)?\/run\/containerd\/containerd\.sock$/.test(String(socket)))
+      refuse(`containerd listens at ${socket}`, 'move it to /run/containerd/containerd.sock')
+  }
+  const planes = hostsWith(draft, 'control-plane')
+  for (const host of planes) {
+    const refuse = (what: string, next: string): void => void obstacles.push({ machine: host.name, what, next })
+    for (const pod of flaggedComponents) {
+      const image = manifestOn(host, pod)?.container.image
+      if (!image) refuse(`it has no valid ${manifestPath(pod)}`, 'repair the control plane with kubeadm')
+      else if (!image.replace(/@.*/, '').endsWith(`:${version}`))
+        refuse(`${staticPods[pod]} has the image ${image}, and the cluster ${version}`, 'complete the upgrade with kubeadm')
+      else if (!image.startsWith('registry.k8s.io/'))
+        draft.notes.push(`The control plane runs from the images in quorate's bundle, instead of those of ${image.split('/')[0]}.`)
+    }
+    const digests = ['ca.crt', 'front-proxy-ca.crt', 'sa.pub'].filter(
+      (name) => host.live.digests[`${pkiDir}/${name}`] !== planes[0]?.live.digests[`${pkiDir}/${name}`],
+    )
+    if (digests.length > 0)
+      refuse(
+        `${digests.join(' and ')} in ${pkiDir} is not the same as on ${planes[0]?.name}`,
+        'give all control planes the same authorities and keys',
+      )
+  }
+  return version
+}

@@ -1,0 +1,79 @@
+import { type Cluster, controlPlanes, nodes, sameMachine } from '../../../model/cluster.js'
+import { hasKubeProxy } from '../../../model/node.js'
+import type { Session } from '../../../operate/access/session.js'
+import type { Contribution } from '../../../operate/change/contribution.js'
+import { formerEntry } from '../../../operate/reconcile/pinned-clients.js'
+import { possibleFiles } from '../../../operate/state/applied.js'
+import { isColocated } from '../../../render/endpoint.js'
+import type { Adopted } from '../../../steps/context.js'
+import { takeoverStage } from '../plan.js'
+import { listensEverywhere } from '../render.js'
+import { serveNewNames } from '../steps/api-names.js'
+import { takeOverBalancers } from '../steps/balancers.js'
+import { withKubernetesService, withoutSpareSlice } from '../steps/kubernetes-service.js'
+import { setOwnersFilesAside } from '../steps/owners-files.js'
+import { removeFormerProxyRules } from '../steps/proxy-rules.js'
+import { readyPodsWork } from '../steps/ready-pods.js'
+import { backupWork } from './backup.js'
+import { keepTakeover, readTakeover, type Takeover } from './record.js'
+
+/** A machine with another address is another host, which the owner never had. */
+const machinesIn = (cluster: Cluster, { machines }: Takeover): Takeover['machines'] =>
+  machines.filter((found) => cluster.machines.some((machine) => sameMachine(found, machine)))
+
+export const adoptedIn = (cluster: Cluster, takeover: Takeover): Adopted => ({
+  machines: new Map(machinesIn(cluster, takeover).map(({ name, files }) => [name, files])),
+  objects: takeover.objects,
+})
+
+/** The session, whose steps also know what `quorate adopt` has found. */
+export const withAdopted = async (session: Session): Promise<Session> => {
+  const takeover = await readTakeover(session.state)
+  return takeover ? { ...session, ctx: { ...session.ctx, adopted: adoptedIn(session.cluster, takeover) } } : session
+}
+
+const releasesPort = (running: Cluster, wanted: Cluster): boolean =>
+  wanted.machines.some(
+    (machine) =>
+      isColocated(wanted, machine) &&
+      !listensEverywhere(wanted, machine) &&
+      running.machines.some((before) => sameMachine(before, machine) && listensEverywhere(running, before)),
+  )
+
+/** The phases of the takeover, and of the end of what was kept, for a cluster that kubeadm built. */
+export const takeoverOfKubeadm = async (session: Session): Promise<Contribution> => {
+  const { cluster, ctx, connections, state } = session
+  const files = await possibleFiles(state)
+  const needs = {
+    machines: [...(ctx.adopted?.machines.keys() ?? [])],
+    changesProxyMode: hasKubeProxy(cluster) && !cluster.keep?.kubeProxy && files.some(({ keep }) => keep?.kubeProxy),
+    renamed: ctx.adopted && files[0] && formerEntry(files[0], cluster) ? controlPlanes(files[0]).map(({ name }) => name) : [],
+    releasesPort: files.some((running) => releasesPort(running, cluster)),
+  }
+  const pods = readyPodsWork(nodes(cluster).flatMap(({ name }) => (needs.machines.includes(name) ? [name] : [])))
+  const hasStage = needs.machines.length > 0 || needs.renamed.length > 0 || needs.changesProxyMode || needs.releasesPort
+  return {
+    stages: hasStage ? [takeoverStage(needs)] : [],
+    around: {
+      'machines/configure': pods.noting,
+      'control-plane/start': (start) => pods.noting(withKubernetesService(start, connections?.apiServers ?? new Map())),
+      'cluster/objects': withoutSpareSlice,
+    },
+    work: {
+      'takeover/backup': backupWork(session),
+      'takeover/names': serveNewNames,
+      'takeover/files': setOwnersFilesAside,
+      'takeover/balancers': takeOverBalancers,
+      'takeover/pods': pods.awaiting,
+      'takeover/proxy-rules': removeFormerProxyRules,
+    },
+  }
+}
+
+/** Call this when all checks have passed. Workers that were left out are taken over by a later change. */
+export const endTakeover = async ({ cluster, state, excused }: Session): Promise<void> => {
+  const takeover = await readTakeover(state)
+  if (!takeover) return
+  const machines = machinesIn(cluster, takeover).filter(({ name }) => excused?.workers.includes(name))
+  await keepTakeover(state, { ...takeover, machines, objects: [], ended: true })
+}

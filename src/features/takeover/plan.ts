@@ -1,0 +1,62 @@
+import { hasVirtualIp, nodes } from '../../model/cluster.js'
+import { all, oneByOne, phase, type Stage, same } from '../../plan/phases.js'
+
+/** What a change has to do because kubeadm built the cluster. */
+export interface TakeoverNeeds {
+  /** The machines that `quorate adopt` found, and that are not taken over yet. */
+  machines: readonly string[]
+  /** kube-proxy gets the mode nftables. */
+  changesProxyMode: boolean
+  /** An API server that listens on all addresses must release the port for a load balancer beside it. */
+  releasesPort: boolean
+  /** The running control planes, if the endpoint moves away from one of them. */
+  renamed?: readonly string[]
+}
+
+export const takeoverStage = ({ machines, changesProxyMode, releasesPort, renamed = [] }: TakeoverNeeds): Stage => {
+  const isOpen = (): boolean => machines.length > 0
+  return {
+    id: 'takeover',
+    title: 'Takeover',
+    phases: [
+      phase('takeover/backup', 'a backup is saved, and etcd starts with it', 'cluster', [], { applies: isOpen }),
+      phase(
+        'takeover/files',
+        'the previous configuration is set aside',
+        (cluster) => cluster.machines.filter(({ name }) => machines.includes(name)),
+        [all('takeover/backup'), same('machines/reach')],
+      ),
+      phase(
+        'takeover/names',
+        'the certificate of the API server is valid for the new endpoint',
+        (cluster) => cluster.machines.filter(({ name }) => renamed.includes(name)),
+        [same('takeover/files'), same('machines/reach')],
+      ),
+      // First, because quorate's load balancers notice an API server that is about to stop.
+      phase('takeover/balancers', 'the load balancers run the configuration of quorate', 'cluster', [all('machines/upload')], {
+        applies: (cluster) => isOpen() && hasVirtualIp(cluster),
+        risk: 'failover',
+      }),
+      // After the load balancer of the machine, through which its kubelet may report.
+      phase(
+        'takeover/pods',
+        'its pods are Ready again',
+        (cluster) => nodes(cluster).filter(({ name }) => machines.includes(name)),
+        [same('machines/configure'), same('balancer/start'), same('control-plane/start'), same('worker/start')],
+        { awaits: true, rollout: oneByOne },
+      ),
+      phase('takeover/proxy-rules', 'has no rules of the former mode of kube-proxy', nodes, [all('cluster/objects')], {
+        applies: () => changesProxyMode,
+      }),
+    ],
+    delays: {
+      'machines/renew': [all('takeover/backup'), same('takeover/files')],
+      'machines/upload': [all('takeover/names')],
+      'nodes/drain': [all('takeover/balancers')],
+      'machines/install': [all('takeover/balancers')],
+      'balancer/peers': [all('takeover/balancers')],
+      'balancer/start': releasesPort ? [same('control-plane/start')] : [],
+      'claims/hold': [all('takeover/pods'), all('takeover/proxy-rules')],
+    },
+  }
+}

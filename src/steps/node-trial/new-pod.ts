@@ -1,0 +1,78 @@
+import { reasonOf } from '../../base/reason.js'
+import type { KubernetesObject } from '../../client/kubernetes-object.js'
+import { askApiServer } from '../../drain/access.js'
+import { isFinished, type Pod } from '../../drain/pods.js'
+import { podFactsOf } from '../../observe/objects.js'
+import { askProbes } from '../../observe/probes.js'
+import { probeNamespace, probePodSpec } from '../../render/probe.js'
+import type { StepContext } from '../context.js'
+
+/** What does not work, in words, by a key that stays the same from one look to the next. */
+export type Failures = ReadonlyMap<string, string>
+
+/** The key of the failure without which nothing else about a pod is known. */
+export const podStart = 'start of a pod'
+
+/** It fits on any node. If quorate is killed, it ends by itself, and then keeps no node from being drained. */
+const podFor = ({ cluster }: StepContext, machine: string): KubernetesObject => {
+  const { containers, ...spec } = probePodSpec(cluster) as { containers: object[] }
+  return {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { name: `trial-${machine}`, namespace: probeNamespace },
+    spec: {
+      ...spec,
+      nodeName: machine,
+      affinity: undefined,
+      tolerations: [{ operator: 'Exists' }],
+      activeDeadlineSeconds: 180,
+      containers: containers.map((container) => ({ ...container, resources: undefined, lifecycle: undefined })),
+    },
+  }
+}
+
+export interface NewPod {
+  /** Starts the pod unless it runs, and tests its connections. */
+  look(): Promise<Failures>
+  remove(): Promise<void>
+}
+
+/** A test pod on one node. Pods that were started before a change prove nothing about it. */
+export const newPod = (ctx: StepContext, machine: string): NewPod => {
+  const wanted = podFor(ctx, machine)
+  const path = `/api/v1/namespaces/${probeNamespace}/pods/${wanted.metadata.name}`
+  let isStarted = false
+
+  const look = (): Promise<Failures> =>
+    askApiServer(ctx, async (client) => {
+      if (!isStarted) await client.delete(path, { graceMs: 0 })
+      const pod = (await client.find<Pod>(path)) ?? ((await client.create(wanted)) as Pod)
+      isStarted = true
+
+      const { reason, message } = (pod.status ?? {}) as { reason?: string; message?: string }
+      // A node may be full on purpose.
+      if (reason === 'OutOfpods') return new Map<string, string>()
+      const facts = podFactsOf(pod)
+      if (isFinished(pod)) isStarted = false
+      if (!facts.ready || !facts.ip) return new Map([[podStart, `a new pod does not start: ${message ?? facts.reason ?? facts.phase}`]])
+
+      const failed = (await askProbes(client, ctx.cluster, { deadlineMs: 8000 }, facts)).filter(({ ok }) => !ok)
+      return new Map(failed.map(({ target, detail }) => [target, `a new pod does not reach ${target}: ${detail}`]))
+    }).catch((error: unknown) => {
+      ctx.signal?.throwIfAborted()
+      return new Map([[podStart, `a new pod cannot be created: ${reasonOf(error)}`]])
+    })
+
+  const remove = async (): Promise<void> => {
+    const { signal: _, ...anyway } = ctx
+    await askApiServer(anyway, (client) => client.delete(path, { graceMs: 0 })).catch((error: unknown) =>
+      ctx.emit({
+        type: 'note',
+        level: 'warning',
+        text: `the pod ${probeNamespace}/${wanted.metadata.name} is left: ${reasonOf(error)}`,
+        machine,
+      }),
+    )
+  }
+  return { look, remove }
+}

@@ -1,0 +1,107 @@
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { beforeAll, describe, expect, it } from 'vitest'
+import { stringify } from 'yaml'
+import { pauseImage } from '../../src/render/containerd.js'
+import { findHelm } from '../in-use/helm.js'
+import { clusters, machine } from '../lab/clusters.js'
+
+const name = 't-scope'
+const lab = clusters(name)
+const env = { PATH: `${dirname(await findHelm())}:${process.env.PATH}` }
+const run = (...args) => lab.run(args, { env })
+const ok = (...args) => lab.ok(args, { env })
+
+const [plane, worker] = [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']), machine('w-1', 31, ['worker'])]
+const addons = { localStorage: true, manifests: ['shop.yaml'], charts: [{ name: 'till', path: 'till' }] }
+const file = (more = {}) => lab.file(name, { machines: [plane, worker], security: { profile: 'hardened' }, addons, ...more })
+const path = file()
+const get = async (...args) => (await lab.kubectl(path, 'get', ...args)).out
+const kubeletOf = (host) => lab.ssh(path, host, 'cat /var/lib/kubelet/config.yaml')
+
+const deployment = (app, image = pauseImage) =>
+  stringify({
+    apiVersion: 'apps/v1',
+    kind: 'Deployment',
+    metadata: { name: app },
+    spec: {
+      selector: { matchLabels: { app } },
+      template: { metadata: { labels: { app } }, spec: { containers: [{ name: app, image, imagePullPolicy: 'Never' }] } },
+    },
+  })
+const writeAddons = (manifest, template) => {
+  lab.write('shop', manifest)
+  writeFileSync(join(lab.cwd, 'till/templates/till.yaml'), template)
+}
+
+/** Changes if a Deployment is created, changed or deleted, or if a container of the applications restarts. */
+const applications = () =>
+  Promise.all([
+    get('deployments', '-A', '-o', 'jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} {.metadata.generation}, {end}'),
+    get('pods', '-o', 'jsonpath={.items[*].status.containerStatuses[*].containerID}'),
+  ])
+let before = []
+
+beforeAll(async () => {
+  mkdirSync(join(lab.cwd, 'till/templates'), { recursive: true })
+  writeFileSync(join(lab.cwd, 'till/Chart.yaml'), stringify({ apiVersion: 'v2', name: 'till', version: '1.0.0' }))
+  writeAddons(deployment('web'), deployment('till'))
+  await ok('up', path)
+  before = await applications()
+  expect(before[1].split(' ')).toHaveLength(2)
+})
+
+describe('a setting with which the kubelet runs', () => {
+  it.each([
+    ['no pod starts', { kubelet: { config: { resolvConf: '/absent' } } }, /cp-1.*\/absent\s+is\s+missing/s],
+    [
+      'new pods resolve no names',
+      { machines: [plane, { ...worker, kubelet: { config: { clusterDNS: ['127.0.0.1'] } } }] },
+      /w-1.*new\s+pod\s+does\s+not\s+reach/s,
+    ],
+  ])('is taken back on the first node if %s', async (_, settings, cause) => {
+    const configurations = () => Promise.all(['cp-1', 'w-1'].map(kubeletOf))
+    const working = await configurations()
+    const { exit, err } = await run('up', file(settings))
+    expect([exit, err]).toEqual([1, expect.stringMatching(cause)])
+    expect(err).toMatch(/runs\s+again\s+with\s+the\s+previous/)
+    expect(await configurations()).toEqual(working)
+    await ok('check', file())
+    expect(await applications()).toEqual(before)
+  })
+
+  it('is forgotten with the corrected file', async () => {
+    await ok('up', file())
+    await lab.settled(path)
+    expect(await get('pods', '-n', 'quorate-system')).not.toContain('trial')
+  })
+})
+
+describe('with unfinished edits in all files', () => {
+  beforeAll(() => {
+    writeAddons(deployment('draft'), deployment('till', 'localhost/absent'))
+    file({ kubelet: { config: { maxPods: 77 } }, addons: { ...addons, localStorage: false } })
+  })
+
+  it.each(['certs renew', 'secrets rotate-key'])('%s applies none of them, and says so', async (command) => {
+    const { err } = await ok(...command.split(' '), path)
+    expect(err).toMatch(/leaves out.*spec\.kubelet.*left as they are.*till.*quorate up/s)
+    expect(await kubeletOf('w-1')).not.toContain('maxPods: 77')
+    expect(await applications()).toEqual(before)
+  })
+
+  it('machine add names and applies the settings of the cluster file, and deletes nothing', async () => {
+    const { err } = await ok('machine', 'add', 'w-2', path)
+    expect(err).toMatch(/also applies.*spec\.kubelet.*left as they are/s)
+    expect(err).not.toMatch(/spec\.machines|is not tested/)
+    expect(await kubeletOf('w-1')).toContain('maxPods: 77')
+    expect(await applications()).toEqual(before)
+  })
+
+  it('up applies the rest', async () => {
+    writeAddons(deployment('draft'), deployment('till'))
+    await ok('up', path)
+    const names = await get('deployments', '-A', '-o', 'jsonpath={.items[*].metadata.name}')
+    expect(names.split(' ').sort()).toEqual(['coredns', 'draft', 'till'])
+  })
+})
