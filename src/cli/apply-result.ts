@@ -5,6 +5,8 @@ import { outputFlag, printStructured } from './output/format.js'
 import { acceptLossFlag, overwriteFlag, permissionsOf } from './permission-flags.js'
 import type { ApplyOptions, ApplyResult, MachineChange, Verbs } from './verbs.js'
 
+export const dryRunFlag: FlagSpec = { flags: '--dry-run', about: 'Only show the steps and their order' }
+
 export const applyFlags: readonly FlagSpec[] = [
   outputFlag(['text', 'json', 'yaml', 'events'], 'The result, or print events as JSON lines'),
   {
@@ -15,6 +17,7 @@ export const applyFlags: readonly FlagSpec[] = [
   },
   overwriteFlag,
   acceptLossFlag,
+  dryRunFlag,
 ]
 
 export const goneFlag: FlagSpec = {
@@ -46,8 +49,6 @@ export const finishApply = async (
   return result.leftOut && (verb === 'up' || verb === 'apply') ? 5 : 0
 }
 
-export const dryRunFlag: FlagSpec = { flags: '--dry-run', about: 'Only show the steps and their order' }
-
 /** Prints a plan as text, JSON or YAML. Returns the exit status of a dry run. */
 export const printPlan = async (plan: Plan, output: unknown, context: Context): Promise<number> => {
   if (await printStructured(plan, output, context)) return dryRunStatus(plan)
@@ -56,10 +57,9 @@ export const printPlan = async (plan: Plan, output: unknown, context: Context): 
   return dryRunStatus(plan)
 }
 
-export const dryRunStatus = ({ steps, refusals = [] }: Plan): number =>
-  refusals.length > 0 || steps.some((step) => step.state === 'blocked') ? 1 : 0
+export const dryRunStatus = (plan: Plan): number => (plan.refusals?.length || plan.steps.some((step) => step.state === 'blocked') ? 1 : 0)
 
-/** Common output of the commands that add, remove and replace machines. With --dry-run, shows the plan and changes nothing. */
+/** Common output of the commands that add, remove and replace machines. */
 export const finishMachineChange = async (
   verb: string,
   file: string | undefined,
@@ -68,10 +68,5 @@ export const finishMachineChange = async (
   prepare: (verbs: Verbs) => Promise<MachineChange>,
 ): Promise<number> => {
   const change = await prepare(await context.load.verbs())
-  if (!given.flags.dryRun) return finishApply(verb, file, given, context, (verbs, options) => verbs.applyMachineChange(change, options))
-  const [{ withProgress }, verbs] = await Promise.all([import('./progress/stream.js'), context.load.verbs()])
-  const plan = await withProgress('plan', context, undefined, (run) =>
-    verbs.planMachineChange(change, { ...run, signal: context.signal, gone: goneOf(given), ...permissionsOf(given) }),
-  )
-  return printPlan(plan, given.flags.output, context)
+  return finishApply(verb, file, given, context, (verbs, options) => verbs.applyMachineChange(change, options))
 }

@@ -13,7 +13,7 @@ export const canAsk = ({ err }: Context): boolean => process.stdin.isTTY === tru
 export const askName = async (warning: readonly string[], { flags }: Given, context: Context): Promise<string | undefined> => {
   context.err.write(`${warning.join('\n')}\n`)
   if (typeof flags.yes === 'string') return flags.yes
-  if (!canAsk(context)) return undefined
+  if (context.dryRun || !canAsk(context)) return undefined
   const { createInterface } = await import('node:readline/promises')
   const reader = createInterface({ input: process.stdin, output: process.stderr })
   // While it reads, the terminal sends Ctrl-C as a character. Ctrl-D closes the reader without an answer.

@@ -1,4 +1,6 @@
-import type { CommandSpec } from './command.js'
+import { DryRun } from '../operate/change/dry-run.js'
+import { printPlan } from './apply-result.js'
+import type { CommandSpec, Given } from './command.js'
 import { type Context, type Sink, sizeOf } from './context.js'
 import { commandHelp, groupHelp, rootHelp } from './help.js'
 import { type Loaders, loaders } from './load.js'
@@ -36,6 +38,7 @@ const contextOf = (host: Host, flags: Record<string, unknown>): Context => {
     quiet: flags.quiet === true,
     live: host.err.isTTY === true && !dumb && flags.plain !== true,
     verbose: flags.verbose === true,
+    dryRun: flags.dryRun === true,
     commands,
   }
 }
@@ -67,6 +70,15 @@ const report = async (thrown: unknown, context: Context): Promise<number> => {
   return exitOf(problems)
 }
 
+const runCommand = async (spec: CommandSpec, given: Given, context: Context): Promise<number> => {
+  try {
+    return await spec.run(given, context)
+  } catch (thrown) {
+    if (thrown instanceof DryRun) return printPlan(thrown.plan, given.flags.output, context)
+    throw thrown
+  }
+}
+
 /** Runs one command line, without the program name, and returns the exit status. Never throws. */
 export const runCli = async (argv: readonly string[], host: Host): Promise<number> => {
   const early = { color: argv.includes('--no-color') ? false : undefined, verbose: argv.includes('--verbose') }
@@ -79,7 +91,7 @@ export const runCli = async (argv: readonly string[], host: Host): Promise<numbe
       return 0
     }
     host.onCommand?.(parsed.spec)
-    const status = await parsed.spec.run(checkGiven(parsed.spec, parsed), context)
+    const status = await runCommand(parsed.spec, checkGiven(parsed.spec, parsed), context)
     return host.signal.aborted && !parsed.spec.passThrough ? 130 : status
   } catch (thrown) {
     if (host.signal.aborted && isAbort(thrown)) return 130

@@ -32,7 +32,7 @@ export const removeLab = async (cluster: string, stateRoot: string): Promise<str
   await rm(removed, { recursive: true, force: true })
   if (!isThere(paths.dir)) return []
   await beginRemoval(paths)
-  const machines = (await readdir(join(paths.dir, 'machines')).catch(() => [])).sort()
+  const machines = await machinesOfLab(paths)
   const left: ProblemError[] = []
   const remove = (what: string, work: Promise<unknown>): Promise<unknown> =>
     work.catch((error: unknown) => left.push(asProblem(cluster, what, error)))
@@ -62,3 +62,6 @@ const isThere = (dir: string): boolean => {
     return (error as NodeJS.ErrnoException).code === 'EACCES'
   }
 }
+
+export const machinesOfLab = async ({ dir }: { dir: string }): Promise<string[]> =>
+  (await readdir(join(dir, 'machines')).catch(() => [])).sort()

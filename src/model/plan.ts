@@ -64,6 +64,8 @@ export interface PlannedStep extends Effects {
   problem?: Problem
   /** The step is blocked because its state could not be observed. An earlier step may repair that. */
   unobserved?: true
+  /** The step is done now. It runs if the steps before it make it necessary. */
+  conditional?: true
 }
 
 /** Machines of a cluster in service that change together. The next batch waits until they serve again. */
@@ -85,9 +87,11 @@ export interface Plan {
   batches: Batch[]
   /** The change of the Kubernetes version, if the file contains another one than the cluster runs. */
   version?: { from: string; to: string }
-  /** The part of the change that is completed before these steps: new machines join before others leave. */
+  /** The round of the change that is completed before these steps: new machines join before others leave. */
   first?: Plan
-  /** What this part of the change does. Absent if the change has only one. */
+  /** The rounds after these steps, in which keys change. */
+  later?: Plan[]
+  /** What this round does. Absent if the change has only one. */
   aim?: string
   /** Workers that do not respond. The steps leave them out. */
   leftOut?: string[]
@@ -95,5 +99,7 @@ export interface Plan {
   refusals?: Problem[]
 }
 
-/** The steps of all parts, in the order in which they run. */
-export const allSteps = ({ first, steps }: Plan): PlannedStep[] => [...(first ? allSteps(first) : []), ...steps]
+/** The rounds of a change, in the order in which they run. */
+export const roundsIn = (plan: Plan): Plan[] => [...(plan.first ? roundsIn(plan.first) : []), plan, ...(plan.later ?? [])]
+
+export const allSteps = (plan: Plan): PlannedStep[] => roundsIn(plan).flatMap(({ steps }) => steps)

@@ -364,6 +364,7 @@ export const problemCodes = {
   'edit-kept': 'Q4444',
   'worse-than-before': 'Q4445',
   'reboot-not-survived': 'Q4446',
+  'plan-outdated': 'Q4447',
   'endpoint-name-in-use': 'Q4501',
   'endpoint-name-removed': 'Q4502',
   'component-rejects-setting': 'Q4510',

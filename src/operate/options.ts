@@ -16,7 +16,10 @@ export interface Permissions {
 }
 
 /** Commands that change something also get the run, so that its events reach the journal of the cluster. */
-export interface ChangeOptions extends VerbOptions, Permissions, Pick<Run, 'listen'> {}
+export interface ChangeOptions extends VerbOptions, Permissions, Pick<Run, 'listen'> {
+  /** Change nothing, and throw the plan as DryRun. */
+  dryRun?: boolean | undefined
+}
 
 export interface ProbeOptions {
   /** URLs of applications that are measured, too: http://, https:// or tcp://, with the name of a Service or an address. */

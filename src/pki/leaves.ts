@@ -90,11 +90,15 @@ export interface Leaves {
 }
 
 /**
- * With `readOnly`, nothing is written and `get` throws NotIssued. Only quorate's own credentials are renewed in memory if they expire soon:
- * read-only commands must continue to work, otherwise nothing would show the warning about expiring certificates.
+ * Only `store` writes. With the others, `get` throws NotIssued for a leaf that does not exist, and with `read` also for one that is due. quorate's own
+ * credentials are always renewed: read-only commands must continue to work, otherwise nothing would show the warning about expiring certificates.
  */
-export const openLeaves = (dir: string, authorities: Authorities, nowMs: () => number, readOnly: boolean): Leaves => {
-  const leaves = keptLeaves(dir, authorities, nowMs, readOnly)
+type Mode = 'store' | 'renew-in-memory' | 'read'
+
+export const openLeaves = (dir: string, authorities: Authorities, nowMs: () => number, mode: Mode): Leaves => {
+  const leaves = keptLeaves(dir, authorities, nowMs, mode)
+  // A leaf that exists only in memory must be the same for each file that contains it.
+  if (mode === 'renew-in-memory') return remembering(leaves)
   const last = new Map<string, Promise<unknown>>()
   return {
     // Requests for the same id run in sequence. Two at once would issue two certificates, and only the later one would be stored.
@@ -109,7 +113,18 @@ export const openLeaves = (dir: string, authorities: Authorities, nowMs: () => n
   }
 }
 
-const keptLeaves = (dir: string, authorities: Authorities, nowMs: () => number, readOnly: boolean): Leaves => ({
+const remembering = (leaves: Leaves): Leaves => {
+  const known = new Map<string, Promise<KeyPair>>()
+  return {
+    get: (id, subject) => {
+      const leaf = known.get(id) ?? leaves.get(id, subject)
+      known.set(id, leaf)
+      return leaf
+    },
+  }
+}
+
+const keptLeaves = (dir: string, authorities: Authorities, nowMs: () => number, mode: Mode): Leaves => ({
   get: async (id, subject) => {
     const renewedMs = await readFile(renewedFile(dir), 'utf8').then(Date.parse, () => 0)
     // A time in the future is from a wrong clock. With it, no certificate would ever be new enough.
@@ -119,14 +134,15 @@ const keptLeaves = (dir: string, authorities: Authorities, nowMs: () => number, 
     const read = async (): Promise<string | undefined> => readFile(path, 'utf8').catch(() => undefined)
     const kept = await read()
     const pair = kept === undefined ? undefined : splitPair(kept)
-    // For a plan, a valid certificate is sufficient, even if the next change issues one that lasts longer.
-    const needed = readOnly ? { ...subject, lasting: false } : subject
+    // For a reader, a valid certificate is sufficient, even if the next change issues one that lasts longer.
+    const needed = mode === 'read' ? { ...subject, lasting: false } : subject
     if (pair && isCurrent(pair, needed, authority, nowMs(), since)) return pair
     // A reader gets credentials for itself without storing them. A missing kubeconfig of the user means that the cluster was never built.
     const isTemporary = id.startsWith('operator/') && (kept !== undefined || id !== 'operator/user')
-    if (readOnly && !isTemporary) throw new NotIssued(id)
+    const isRenewed = mode === 'renew-in-memory' && kept !== undefined
+    if (mode !== 'store' && !isTemporary && !isRenewed) throw new NotIssued(id)
     const issued = await issueLeaf(subject, authority, nowMs())
-    if (readOnly) return issued
+    if (mode !== 'store') return issued
     const text = issued.cert + issued.key
     if (kept !== undefined) {
       await replaceFile(path, text)

@@ -86,7 +86,7 @@ export const openPki = async (dir: string, options: PkiOptions = {}): Promise<Pk
   const now = options.now ?? Date.now
   if (!(await authoritiesExist(dir))) await makeAuthorities(dir, now())
   const authorities = await readAuthorities(dir)
-  return pkiOf(dir, authorities, openLeaves(dir, authorities, now, false), now, false)
+  return pkiOf(dir, authorities, openLeaves(dir, authorities, now, 'store'), now, false)
 }
 
 export interface KeptPki extends Omit<Pki, 'filesFor' | 'hostedSecrets'> {
@@ -96,11 +96,11 @@ export interface KeptPki extends Omit<Pki, 'filesFor' | 'hostedSecrets'> {
 }
 
 /** Reads the stored keys without writing, for plans. Undefined if there are no authorities yet. */
-export const findPki = async (dir: string, options: PkiOptions = {}): Promise<KeptPki | undefined> => {
+export const findPki = async (dir: string, options: PkiOptions & { renewsInMemory?: boolean } = {}): Promise<KeptPki | undefined> => {
   const now = options.now ?? Date.now
   if (!(await authoritiesExist(dir))) return undefined
   const authorities = await readAuthorities(dir)
-  const pki = pkiOf(dir, authorities, openLeaves(dir, authorities, now, true), now, true)
+  const pki = pkiOf(dir, authorities, openLeaves(dir, authorities, now, options.renewsInMemory ? 'renew-in-memory' : 'read'), now, true)
   const ifIssued = <T>(asked: Promise<T>): Promise<T | undefined> =>
     asked.catch((error: unknown) => {
       if (error instanceof NotIssued) return undefined

@@ -5,6 +5,15 @@ import { issueAgain, type KeyPair } from './issue.js'
 import { keepInRotation } from './rotation.js'
 import { replaceFile } from './store.js'
 
+const lastsLonger = ({ cert }: KeyPair, untilMs: number): boolean => Date.parse(new X509Certificate(cert).validTo) > untilMs
+
+/** Whether `renewAuthorities` would change anything. */
+export const hasOldAuthorities = async (dir: string, withinMs: number, nowMs: number): Promise<boolean> => {
+  if (!(await authoritiesExist(dir))) return false
+  const { certificates } = await readAuthorities(dir)
+  return Object.values(certificates).some((signing) => ![signing, ...signing.others].every((pair) => lastsLonger(pair, nowMs + withinMs)))
+}
+
 /**
  * Issues the certificates of authorities that expire within `withinMs` again, with the same keys. Everything that they have signed is valid
  * under both certificates, so machines can change in any order, and other operators and backups can have any of them. Returns the common
@@ -19,7 +28,7 @@ export const renewAuthorities = async (dir: string, withinMs: number, nowMs: num
     const pairs: KeyPair[] = [signing, ...others]
     const latest = await Promise.all(
       pairs.map((pair) =>
-        Date.parse(new X509Certificate(pair.cert).validTo) > nowMs + withinMs
+        lastsLonger(pair, nowMs + withinMs)
           ? pair.cert
           : issueAgain(pair, commonNames[name], nameOfFirst(authorityDigest(pair.cert)), nowMs),
       ),

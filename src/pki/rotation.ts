@@ -93,6 +93,20 @@ export const endOutdatedRotation = async (dir: string): Promise<void> => {
   if (all.every(({ left }) => left === 0) || all.some(({ successors }) => successors > 1)) await endRotation(dir)
 }
 
+/** The phases that the stored authorities have not reached yet. */
+export const phasesLeft = async (dir: string, rotation: Rotation): Promise<RotationPhase[]> => {
+  const names = Object.keys(rotation) as RotationName[]
+  const areFormer = await Promise.all(
+    names.map(async (name) => (await certificatesOf(dir, name)).map((pem) => rotation[name]?.includes(pem))),
+  )
+  const isLeft = {
+    trust: areFormer.some((all) => !all.includes(false)),
+    issue: areFormer.some(([signing]) => signing),
+    forget: areFormer.some((all) => all.includes(true)),
+  }
+  return rotationPhases.filter((phase) => isLeft[phase])
+}
+
 /** Changes the stored authorities to a phase. Returns false if they have reached it already. */
 export const enterPhase = async (dir: string, rotation: Rotation, phase: RotationPhase, nowMs: number): Promise<boolean> => {
   const names = Object.keys(rotation) as RotationName[]

@@ -70,6 +70,8 @@ export interface Phase {
    * instead of last (see also `nodesFirst` in rollout.ts).
    */
   needsInDowngrade?: Need[]
+  /** Earlier phases whose work always makes this one necessary, so that a plan shows it as open. */
+  follows?: Need[]
   lane: Lane
   risk: Risk
   /** The phase changes nothing and only waits for the result of others. */
@@ -293,7 +295,10 @@ export const coreStages = {
         [same('machines/configure')],
         { rollout: oneByOne },
       ),
-      phase('nodes/uncordon', 'node accepts new pods', workers, [same('worker/start'), same('control-plane/start')], { rollout: oneByOne }),
+      phase('nodes/uncordon', 'node accepts new pods', workers, [same('worker/start'), same('control-plane/start')], {
+        rollout: oneByOne,
+        follows: [same('nodes/drain')],
+      }),
     ],
   },
   etcdMembers: {

@@ -1,3 +1,4 @@
+import { dryRunFlag } from '../apply-result.js'
 import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { duration } from '../duration.js'
@@ -9,7 +10,7 @@ export const down = defineCommand({
   about:
     'Stops the lab machines of a cluster and deletes their disks, network and state. Keeps the bundle in the cache and the results of drills. Never changes existing hosts.',
   arguments: [fileArgument],
-  flags: [outputFlag(['text', 'json', 'yaml', 'name'], 'What was removed')],
+  flags: [outputFlag(['text', 'json', 'yaml', 'name'], 'What was removed'), dryRunFlag],
   examples: [
     { run: 'quorate down', why: 'the default cluster' },
     { run: 'quorate down demo', why: 'by name, without the file' },

@@ -62,6 +62,7 @@ export const drill = defineCommand({
   arguments: [fileArgument],
   flags: [
     { flags: '--list', about: 'List the faults and the predicted outage of each; inject nothing' },
+    { flags: '--dry-run', about: 'The same as --list' },
     { flags: '--quick', about: 'Only a few faults of each kind; takes some minutes' },
     {
       flags: '--only <faults>',
@@ -92,7 +93,7 @@ export const drill = defineCommand({
   exits: [0, 1, 2, 4, 5, 130],
   run: async (given, context) => {
     const file = clusterFile(given.args[0], context)
-    if (given.flags.list) return list(file, given, context)
+    if (given.flags.list || context.dryRun) return list(file, given, context)
     const [{ withProgress }, verbs, { outPen }, { drillSummary }, { exitStatusOf }] = await Promise.all([
       import('../progress/stream.js'),
       context.load.verbs(),

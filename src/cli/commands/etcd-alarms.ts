@@ -1,3 +1,4 @@
+import { dryRunFlag } from '../apply-result.js'
 import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
@@ -11,6 +12,7 @@ export const etcdAlarms = defineCommand({
   flags: [
     outputFlag(['table', 'json', 'yaml'], 'One row per alarm, or data'),
     { flags: '--disarm', about: 'End the alarms whose cause is gone; exit status 1 if others remain' },
+    dryRunFlag,
   ],
   examples: [
     { run: 'quorate etcd alarms', why: 'why does etcd reject requests?' },

@@ -1,3 +1,4 @@
+import { dryRunFlag } from '../apply-result.js'
 import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
@@ -13,6 +14,7 @@ export const etcdDefrag = defineCommand({
   flags: [
     outputFlag(['text', 'json', 'yaml'], 'Freed space of each member'),
     { flags: '--always', about: 'Include members that would free little space' },
+    dryRunFlag,
   ],
   examples: [{ run: 'quorate etcd defrag', why: 'after many objects were deleted, or when check reports a store near its quota' }],
   changes: 'The files of the etcd members, one at a time. No objects.',

@@ -1,3 +1,4 @@
+import { dryRunFlag } from '../apply-result.js'
 import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
@@ -7,6 +8,7 @@ export const etcdMoveLeader = defineCommand({
   about:
     'Run this before you stop the etcd member of a machine, so that the cluster needs no election. quorate does this itself before it restarts a member.',
   arguments: [{ name: 'machine', about: 'Machine that must not have the leader', required: true, completes: 'machine' }, fileArgument],
+  flags: [dryRunFlag],
   examples: [{ run: 'quorate etcd move-leader cp-1', why: 'before cp-1 is switched off' }],
   changes: 'The leader of etcd.',
   exits: [0, 1, 5, 130],

@@ -1,3 +1,4 @@
+import { dryRunFlag } from '../apply-result.js'
 import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
@@ -8,7 +9,7 @@ export const heal = defineCommand({
   about:
     'Every fault has a timer on its machine that reverts it, even if quorate is killed. This command does not wait for the timers: it looks for active faults on all machines and reverts them now. It also deletes the Kubernetes namespaces that killed commands on this computer used for their measurements. It is safe to run at any time.',
   arguments: [fileArgument],
-  flags: [outputFlag(['text', 'json', 'yaml'], 'What was found')],
+  flags: [outputFlag(['text', 'json', 'yaml'], 'What was found'), dryRunFlag],
   examples: [
     { run: 'quorate heal', why: 'after an interrupted drill' },
     { run: 'quorate heal prod.yaml && quorate check prod.yaml', why: 'then check the cluster' },

@@ -1,3 +1,4 @@
+import { dryRunFlag } from '../apply-result.js'
 import { clusterFile, fileFlag } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag } from '../output/format.js'
@@ -12,6 +13,7 @@ export const imageLoad = defineCommand({
     fileFlag,
     { flags: '--name <image>', about: 'The name that pods use, instead of the one in the source' },
     outputFlag(['text', 'json', 'yaml', 'name', 'events'], 'The images and the result on each node, or print events as JSON lines'),
+    dryRunFlag,
   ],
   examples: [
     { run: 'quorate image load web.tar', why: 'the result of docker save or podman save' },

@@ -1,3 +1,4 @@
+import { dryRunFlag } from '../apply-result.js'
 import { clusterFile, fileFlag } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag } from '../output/format.js'
@@ -11,6 +12,7 @@ export const imageRemove = defineCommand({
     fileFlag,
     { flags: '--force', about: 'Also delete images that pods use' },
     outputFlag(['text', 'json', 'yaml', 'name', 'events'], 'The images and the result on each node, or print events as JSON lines'),
+    dryRunFlag,
   ],
   examples: [{ run: 'quorate image remove web:1.0', why: 'after the rollout of the next version' }],
   changes: 'The images on all nodes, and their copy in the state directory.',

@@ -1,4 +1,4 @@
-import { goneOf } from '../apply-result.js'
+import { dryRunFlag, goneOf } from '../apply-result.js'
 import { askName, yesFlag } from '../ask-name.js'
 import { ownClusterFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
@@ -17,6 +17,7 @@ export const leave = defineCommand({
     outputFlag(['text', 'json', 'yaml', 'events'], 'What was removed, or print events as JSON lines'),
     { flags: '--gone <machines>', about: 'Hosts that will never start again, comma-separated; they are skipped if they do not respond' },
     yesFlag,
+    dryRunFlag,
   ],
   examples: [
     { run: 'quorate leave prod.yaml', why: 'asks for the name of the cluster' },

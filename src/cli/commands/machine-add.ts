@@ -1,6 +1,6 @@
 import type { Role } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
-import { applyFlags, dryRunFlag, finishMachineChange } from '../apply-result.js'
+import { applyFlags, finishMachineChange } from '../apply-result.js'
 import { machinesAndFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
@@ -28,7 +28,6 @@ export const machineAdd = defineCommand({
       about: 'Comma-separated roles; default: the roles of machines with similar names (cp-4: those of cp-3), otherwise worker',
     },
     { flags: '--zone <zone>', about: 'Failure domain; default: the zone with the fewest machines of these roles' },
-    dryRunFlag,
     ...applyFlags,
   ],
   examples: [

@@ -1,3 +1,4 @@
+import { dryRunFlag } from '../apply-result.js'
 import { clusterFile, fileArgument, machineArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
@@ -14,6 +15,7 @@ export const machineDrain = defineCommand({
     { flags: '--delete-standalone-pods', about: 'Also delete pods without a controller, which are not replaced' },
     acceptLossFlag,
     outputFlag(['text', 'json', 'yaml', 'name', 'events'], 'The pods that were moved, or print events as JSON lines'),
+    dryRunFlag,
   ],
   examples: [
     { run: 'quorate machine drain w-1', why: 'before work on w-1' },

@@ -1,3 +1,4 @@
+import { dryRunFlag } from '../apply-result.js'
 import { askName, yesFlag } from '../ask-name.js'
 import { clusterFile, fileArgument, machineArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
@@ -17,6 +18,7 @@ export const machineFence = defineCommand({
   flags: [
     yesFlag,
     outputFlag(['text', 'json', 'yaml', 'events'], 'The pods and volumes that were released, or print events as JSON lines'),
+    dryRunFlag,
   ],
   examples: [
     { run: 'quorate machine fence w-2', why: 'w-2 is dead, and its database does not start elsewhere' },

@@ -1,5 +1,4 @@
 import { problemError } from '../../model/problem.js'
-import { printPlan } from '../apply-result.js'
 import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 import { duration } from '../duration.js'
@@ -29,7 +28,7 @@ export const machineReboot = defineCommand({
   changes: 'Reboots the machines. Creates a namespace quorate-drill-... in the cluster for its measurement and deletes it.',
   exits: [0, 1, 4, 5, 130],
   run: async (given, context) => {
-    const { all, dryRun, force, output } = given.flags
+    const { all, force, output } = given.flags
     const [machine, named] = all ? [undefined, ...given.args] : given.args
     if (!all && machine === undefined)
       throw problemError('invalid-usage', { command: 'machine reboot', what: 'machine is missing', remedy: 'name a machine, or use --all' })
@@ -41,12 +40,6 @@ export const machineReboot = defineCommand({
       import('../draw/pen.js'),
     ])
     const pen = outPen(context)
-    if (dryRun) {
-      const plan = await withProgress('plan', context, undefined, (run) =>
-        verbs.planReboot(file, { machines, force: force === true }, { ...run, signal: context.signal, ...permissionsOf(given) }),
-      )
-      return printPlan(plan, output, context)
-    }
     const result = await withProgress('machine reboot', context, output, (run) =>
       verbs.rebootMachines(
         file,

@@ -1,4 +1,4 @@
-import { applyFlags, dryRunFlag, finishMachineChange, goneFlag } from '../apply-result.js'
+import { applyFlags, finishMachineChange, goneFlag } from '../apply-result.js'
 import { machinesAndFile } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
@@ -8,12 +8,7 @@ export const machineRemove = defineCommand({
   about:
     'Removes the machines from the cluster file and then applies it, like quorate apply or up, and measures the outage for clients. One machine at a time, pods move to other machines, the API server completes its requests, and the etcd member and the node are removed. Lab machines are deleted. Existing hosts get back the state that they had before quorate. You cannot remove the last machine of a role, or leave an even number of etcd members.',
   arguments: [{ name: 'machine', about: 'Name of the machine in the file', required: true, variadic: true, completes: 'machine' }],
-  flags: [
-    { flags: '--file <file>', about: 'Cluster file; without one: $QUORATE_FILE, then ./cluster.yaml' },
-    goneFlag,
-    dryRunFlag,
-    ...applyFlags,
-  ],
+  flags: [{ flags: '--file <file>', about: 'Cluster file; without one: $QUORATE_FILE, then ./cluster.yaml' }, goneFlag, ...applyFlags],
   examples: [
     { run: 'quorate machine remove w-3', why: 'one worker less' },
     { run: 'quorate machine remove cp-2 cp-3', why: 'from three control planes to one' },

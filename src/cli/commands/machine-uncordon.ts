@@ -1,3 +1,4 @@
+import { dryRunFlag } from '../apply-result.js'
 import { clusterFile, fileArgument, machineArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
 
@@ -7,6 +8,7 @@ export const machineUncordon = defineCommand({
   about:
     'Reverts quorate machine drain, kubectl cordon and, once the machine is back, quorate machine fence. Pods that were moved do not return automatically.',
   arguments: [machineArgument, fileArgument],
+  flags: [dryRunFlag],
   examples: [{ run: 'quorate machine uncordon w-1', why: 'after the work on w-1' }],
   changes: 'Whether the scheduler uses this machine.',
   exits: [0, 1, 5, 130],

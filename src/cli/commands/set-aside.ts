@@ -1,4 +1,5 @@
 import type { SetAsideList } from '../../operate/commands/set-aside.js'
+import { dryRunFlag } from '../apply-result.js'
 import { askName, yesFlag } from '../ask-name.js'
 import { clusterFile, fileArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
@@ -47,7 +48,7 @@ export const setAsidePrune = defineCommand({
   about:
     'Lists what it would delete, and asks for the name of the cluster. After a recovery, etcd data that is set aside can contain the only copy of a write. The original files of a host stay, because quorate leave puts them back.',
   arguments: [fileArgument],
-  flags: [outputFlag(['text', 'json', 'yaml'], 'What was deleted'), yesFlag],
+  flags: [outputFlag(['text', 'json', 'yaml'], 'What was deleted'), yesFlag, dryRunFlag],
   examples: [{ run: 'quorate set-aside prune', why: 'frees the space when you no longer need the data' }],
   changes: 'Deletes what is set aside on the machines. Nothing that the cluster uses.',
   exits: [0, 1, 2, 5, 130],

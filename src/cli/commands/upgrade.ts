@@ -32,7 +32,7 @@ export const upgrade = defineCommand({
     probeFlag,
     { flags: '--dry-run', about: 'Run all checks and show the plan, without changes' },
     outputFlag(['text', 'json', 'yaml', 'events'], 'The result, or print events as JSON lines'),
-    ...applyFlags.filter(({ flags }) => !flags.includes('--output')),
+    ...applyFlags.filter(({ flags }) => !/--output|--dry-run/.test(flags)),
   ],
   examples: [
     { run: 'quorate upgrade --dry-run', why: 'see the order, the restarts and the predicted outage' },

@@ -1,4 +1,4 @@
-import { allSteps, type Batch, type Plan, type PlannedStep } from '../../model/plan.js'
+import { allSteps, type Batch, type Plan, type PlannedStep, roundsIn } from '../../model/plan.js'
 import { plural } from '../../report/format.js'
 import { duration } from '../duration.js'
 import { table } from '../output/table.js'
@@ -47,9 +47,11 @@ const versionLines = ({ cluster, version }: Plan, { paint }: Pen): string[] =>
 export const planLines = (plan: Plan, pen: Pen): string[] => {
   const top = versionLines(plan, pen)
   const end = consequenceLines(plan, pen)
-  if (!plan.first) return [...top, ...partLines(plan, pen), ...end]
-  const title = (part: Plan): string => pen.paint.bold(`${part.first ? 'Then' : 'First'}, ${part.aim}`)
-  return [...top, ...partsOf(plan).flatMap((part) => [...(part.first ? [''] : []), title(part), ...partLines(part, pen)]), ...end]
+  const rounds = roundsIn(plan)
+  if (rounds.length === 1) return [...top, ...partLines(plan, pen), ...end]
+  const title = ({ aim = 'the file is applied' }: Plan, i: number): string[] =>
+    i === 0 ? [pen.paint.bold(`First, ${aim}`)] : ['', pen.paint.bold(`Then, ${aim}`)]
+  return [...top, ...rounds.flatMap((round, i) => [...title(round, i), ...partLines(round, pen)]), ...end]
 }
 
 /** What a person changed, what applications lose, which workers are left out, and why the change would be refused. */
@@ -64,8 +66,6 @@ export const consequenceLines = (plan: Plan, pen: Pen): string[] => {
     ...refusals.flatMap((refusal) => problemLines(refusal, pen.paint, () => undefined).map((line) => `  ${line}`)),
   ]
 }
-
-const partsOf = (plan: Plan): Plan[] => [...(plan.first ? partsOf(plan.first) : []), plan]
 
 const partLines = (plan: Plan, pen: Pen): string[] => {
   const { paint, glyphs } = pen
@@ -103,6 +103,12 @@ const partLines = (plan: Plan, pen: Pen): string[] => {
 
 /** Every step in a row of its own. */
 export const planTable = (plan: Plan, pen: Pen): string => {
-  const rows = allSteps(plan).map((step) => [step.id, step.state, step.machine, step.risk, step.reason])
+  const rows = allSteps(plan).map((step) => [
+    step.id,
+    step.state,
+    step.machine,
+    step.risk,
+    step.conditional ? 'runs if earlier steps make it necessary' : step.reason,
+  ])
   return [...versionLines(plan, pen), table(['STEP', 'STATE', 'MACHINE', 'RISK', 'REASON'], rows)].join('\n')
 }

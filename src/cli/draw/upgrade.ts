@@ -1,4 +1,4 @@
-import { allSteps, type Plan } from '../../model/plan.js'
+import { allSteps, roundsIn } from '../../model/plan.js'
 import type { UpgradePlan, UpgradeResult } from '../../operate/commands/upgrade.js'
 import { plural } from '../../report/format.js'
 import { duration } from '../duration.js'
@@ -9,8 +9,6 @@ import type { Pen } from './topology.js'
 
 export { outPen } from './pen.js'
 
-const batchesOf = ({ first, batches }: Plan): Plan['batches'] => [...(first ? batchesOf(first) : []), ...batches]
-
 /** The versions, and the order in which the machines change. */
 export const upgradePlanLines = ({ from, to, continues, plan }: UpgradePlan, pen: Pen): string[] => {
   const change = from === to ? `Kubernetes stays at ${to}` : `Kubernetes ${from} becomes ${to}`
@@ -18,7 +16,10 @@ export const upgradePlanLines = ({ from, to, continues, plan }: UpgradePlan, pen
   const todo = allSteps(plan).filter((step) => step.state === 'todo' && !step.id.startsWith('gate/')).length
   return [
     `${pen.paint.bold(plan.cluster)}: ${what}, ${plural(todo, 'step')}`,
-    ...batchLines(batchesOf(plan), pen),
+    ...batchLines(
+      roundsIn(plan).flatMap(({ batches }) => batches),
+      pen,
+    ),
     ...consequenceLines(plan, pen),
   ]
 }

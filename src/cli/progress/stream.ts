@@ -13,8 +13,8 @@ const silent: Progress = { take: () => {}, close: () => {} }
 export const openProgress = (verb: string, context: Context, output?: unknown): { run: Run; close(): void } => {
   const look = { glyphs: glyphsFor(context.env), paint: context.errPalette }
   const open = context.quiet ? undefined : context.live ? liveProgress : plainProgress
-  const asEvents = output === 'events'
-  const view = asEvents ? silent : (open?.(verb, context.err, look, context.nowMs) ?? silent)
+  const asEvents = output === 'events' && !context.dryRun
+  const view = asEvents ? silent : (open?.(context.dryRun ? 'plan' : verb, context.err, look, context.nowMs) ?? silent)
   const run = startRun(
     (event) => {
       if (asEvents) context.out.write(`${JSON.stringify(event)}\n`)
@@ -34,11 +34,16 @@ export const openProgress = (verb: string, context: Context, output?: unknown): 
   return { run, close }
 }
 
-/** Runs work with a progress view, and always closes the view. */
-export const withProgress = async <T>(verb: string, context: Context, output: unknown, work: (run: Run) => Promise<T>): Promise<T> => {
+/** Runs work with a progress view, and always closes the view. The run has the options that all commands share. */
+export const withProgress = async <T>(
+  verb: string,
+  context: Context,
+  output: unknown,
+  work: (run: Run & { dryRun: boolean }) => Promise<T>,
+): Promise<T> => {
   const progress = openProgress(verb, context, output)
   try {
-    return await work(progress.run)
+    return await work({ ...progress.run, dryRun: context.dryRun })
   } finally {
     progress.close()
   }

@@ -13,18 +13,23 @@ export interface TakeoverNeeds {
   renamed?: readonly string[]
 }
 
+export const backupStage: Stage = {
+  id: 'backup',
+  title: 'Backup',
+  phases: [phase('takeover/backup', 'a backup is saved, and etcd starts with it', 'cluster')],
+}
+
 export const takeoverStage = ({ machines, changesProxyMode, releasesPort, renamed = [] }: TakeoverNeeds): Stage => {
   const isOpen = (): boolean => machines.length > 0
   return {
     id: 'takeover',
     title: 'Takeover',
     phases: [
-      phase('takeover/backup', 'a backup is saved, and etcd starts with it', 'cluster', [], { applies: isOpen }),
       phase(
         'takeover/files',
         'the previous configuration is set aside',
         (cluster) => cluster.machines.filter(({ name }) => machines.includes(name)),
-        [all('takeover/backup'), same('machines/reach')],
+        [same('machines/reach')],
       ),
       phase(
         'takeover/names',
@@ -50,7 +55,7 @@ export const takeoverStage = ({ machines, changesProxyMode, releasesPort, rename
       }),
     ],
     delays: {
-      'machines/renew': [all('takeover/backup'), same('takeover/files')],
+      'machines/renew': [same('takeover/files')],
       'machines/upload': [all('takeover/names')],
       'nodes/drain': [all('takeover/balancers')],
       'machines/install': [all('takeover/balancers')],

@@ -38,6 +38,16 @@ To start its StatefulSet pods elsewhere, use quorate machine fence.`,
 and shows the difference. With --overwrite, it sets your version aside and writes its own.`,
     exit: 1,
   },
+  'plan-outdated': {
+    title: 'The cluster has changed since the plan',
+    message: 'the step {step} has become necessary ({reason}), but the plan does not name it, so it did not run',
+    remedy: 'run the same command again; it makes a new plan',
+    explain: `A command first plans its steps and refuses those that would do harm. Then it runs only these steps. Something else has
+changed the cluster in between: a person, another program, or a failure.
+
+To see the new plan first, add --dry-run.`,
+    exit: 1,
+  },
   'worse-than-before': {
     title: 'Check fails since the change',
     message: 'this check passed before the command, and fails now: {claim} ({evidence})',

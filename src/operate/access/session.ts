@@ -37,11 +37,13 @@ export interface SessionOptions extends Permissions {
   /** For plans: creates no keys and writes nothing. */
   readOnly: boolean
   /** Machines whose etcd data is permanently lost, confirmed by the operator. */
-  dataLost?: readonly string[]
+  dataLost?: readonly string[] | undefined
   /** Hosts that did not respond to the inspection. */
   uninspected?: ReadonlySet<string>
   /** The cluster begins again with other data, whatever it served before. */
-  beginsAgain?: boolean
+  beginsAgain?: boolean | undefined
+  /** For plans: a certificate that a change would renew is issued in memory, so that the steps see what differs then. */
+  renewsInMemory?: boolean
   /** Machines that have just not responded. They are asked again only after `ctx.forget`. */
   unreachable?: readonly string[]
   excused?: Excused | undefined
@@ -64,7 +66,9 @@ const labInterface = 'host0'
 /** Opens a session. The machines may be in any state, from absent to in service. */
 export const openSession = async ({ cluster, fleet, state }: Omit<Target, 'lab'>, options: SessionOptions): Promise<Session> => {
   if (!options.readOnly) await mkdir(state.dir, { recursive: true, mode: 0o700 })
-  const pki = cluster.observed ? undefined : await (options.readOnly ? findPki : openPki)(state.pki)
+  const pki = cluster.observed
+    ? undefined
+    : await (options.readOnly ? findPki(state.pki, { renewsInMemory: options.renewsInMemory === true }) : openPki(state.pki))
   const host = cluster.hosted && (await openHost(cluster.hosted.host, state.place, options.signal))
   const access = await openAccess({ cluster, fleet, state }, pki, host?.connections)
   const { connections } = access

@@ -74,7 +74,9 @@ export const findOperated = async (fileOrName: string | undefined, emit: Emit, n
 
 type ReaderOptions = VerbOptions &
   Permissions &
-  Partial<Pick<SessionOptions, 'bundleDigest' | 'bundleVersions' | 'dataLost' | 'unreachable' | 'excused'>>
+  Partial<
+    Pick<SessionOptions, 'bundleDigest' | 'bundleVersions' | 'dataLost' | 'beginsAgain' | 'renewsInMemory' | 'unreachable' | 'excused'>
+  >
 
 /** Opens a read-only session, and always closes it. */
 export const withReader = async <T>(

@@ -2,6 +2,7 @@ import type { CheckResult } from '../../model/check.js'
 import type { Plan } from '../../model/plan.js'
 import type { Problem } from '../../model/problem.js'
 import type { VerbOptions } from '../options.js'
+import type { StateDir } from '../state/state.js'
 import type { Context } from './context.js'
 
 /** What the operator asks for. It decides which guards apply. */
@@ -34,6 +35,8 @@ export interface Intent {
 /** What a command would do. No function changes anything. */
 export interface Proposal<Options extends VerbOptions = VerbOptions> {
   intent: Intent
+  /** Gives this computer the keys by which the machines are identified. A preview gives them to a copy of the state. */
+  takeKeys?: (state: StateDir) => Promise<void>
   /** The steps, with their differences and losses. */
   plan?: (context: Context<Options>) => Promise<Plan>
   /** Reasons against the command that only it can find. */
@@ -53,8 +56,7 @@ export interface Outcome {
 
 export interface Command<Result, Options extends VerbOptions> extends Proposal<Options> {
   verb: string
-  /** Gives this computer the keys by which the machines are identified. */
-  takeKeys?: () => Promise<void>
-  run: (context: Context<Options>) => Promise<Result>
+  /** `plan` is the one that the guards have seen. Nobody depends on a cluster that never served, so that has none. */
+  run: (context: Context<Options>, plan: Plan | undefined) => Promise<Result>
   outcomeOf: (result: Result) => Outcome
 }

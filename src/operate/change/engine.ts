@@ -2,6 +2,7 @@ import { plannedOutage } from '../../config/outage/planned.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Batch, Plan } from '../../model/plan.js'
 import { ProblemError, problem, problemError } from '../../model/problem.js'
+import { withConsequences } from '../../plan/consequences.js'
 import { type Circumstances, expand, type Slot } from '../../plan/expand.js'
 import type { Stage } from '../../plan/phases.js'
 import { type RolloutBatch, rollOut, withRunningNodes } from '../../plan/rollout.js'
@@ -11,6 +12,7 @@ import { providedBy } from '../../steps/units.js'
 import { bindSteps } from '../../steps/work.js'
 import type { Session } from '../access/session.js'
 import { gateWork } from './claims-work.js'
+import { onlyPlanned } from './only-planned.js'
 import { servingOf } from './serving.js'
 import { withStages } from './stages.js'
 import { withoutGuesses } from './without-guesses.js'
@@ -28,6 +30,7 @@ export interface Tree extends Circumstances {
 
 interface Prepared {
   stages: readonly Pick<Stage, 'id' | 'title'>[]
+  slots: readonly Slot[]
   steps: Step[]
   batches: Batch[]
 }
@@ -60,7 +63,7 @@ const prepare = async (session: Session, tree: Tree): Promise<Prepared> => {
   const { cluster, ctx } = session
   const slots = expand(cluster, tree.stages, tree)
   const steps = bind(session, tree, slots)
-  const atOnce = { stages: tree.stages, steps, batches: [] }
+  const atOnce = { stages: tree.stages, slots, steps, batches: [] }
   if (!(await ctx.inService())) return atOnce
   const rolling = new Set(slots.filter((slot) => slot.rollout).map((slot) => slot.id))
   const unseen = new Set<string>()
@@ -95,6 +98,7 @@ const prepare = async (session: Session, tree: Tree): Promise<Prepared> => {
   const judged = withoutMembersOn(serving.movedMembers, cluster)
   return {
     stages: [rolloutStage, ...tree.stages],
+    slots,
     steps: bind(session, tree, ordered.slots, judged),
     batches: ordered.batches.map(described),
   }
@@ -102,21 +106,26 @@ const prepare = async (session: Session, tree: Tree): Promise<Prepared> => {
 
 /** Returns the missing steps as data, without running them. */
 export const planTree = async (session: Session, tree: Tree): Promise<Plan> => {
-  const { stages, steps, batches } = await prepare(session, tree)
+  const { stages, slots, steps, batches } = await prepare(session, tree)
+  const observed = await planSteps(steps)
+  const usesFacts = slots.some(({ rollout }) => rollout)
   return {
     v: 1,
     cluster: session.cluster.name,
     stages: stages.map(({ id, title }) => ({ id, title })),
-    steps: await withoutGuesses(session, await planSteps(steps)),
+    steps: withConsequences(usesFacts ? await withoutGuesses(session, observed) : observed, slots),
     batches,
   }
 }
 
-/** Runs the missing steps. Throws the problems of all failed steps together (AggregateError), or interrupted after a requested stop. */
-export const runTree = async (session: Session, tree: Tree): Promise<RunOutcome> => {
+/**
+ * Runs the steps that `plan` names. Only the order of the machines is chosen again, because the etcd leader and the virtual IP may have moved. A
+ * cluster that never served has no plan. Throws the problems of all failed steps together (AggregateError), or interrupted after a requested stop.
+ */
+export const runTree = async (session: Session, tree: Tree, plan: Pick<Plan, 'steps'> | undefined): Promise<RunOutcome> => {
   const { emit, signal } = session.ctx
   const prepared = await prepare(session, tree)
-  const { steps } = prepared
+  const steps = plan ? onlyPlanned(prepared.steps, plan) : prepared.steps
   emit({ type: 'steps.planned', steps: steps.length })
   const outcome = await runSteps(steps, {
     emit: withStages(prepared, emit),

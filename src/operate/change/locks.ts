@@ -28,10 +28,11 @@ const forObserved = /^(adopt|backup|drill|heal)\b/
 export const changing = async <T>(
   verb: string,
   clusters: readonly [Changed, ...Changed[]],
-  { emit, listen }: Pick<ChangeOptions, 'emit' | 'listen'>,
+  { emit, listen, dryRun }: Pick<ChangeOptions, 'emit' | 'listen' | 'dryRun'>,
   work: () => Promise<T>,
   outcomeOf: (result: T) => Outcome,
 ): Promise<T> => {
+  if (dryRun) throw new Error(`${verb} has no dry run`)
   const startedMs = performance.now()
   const held: { release(): Promise<void> }[] = []
   let outcome = { ok: false, changed: 0 }

@@ -4,7 +4,7 @@ import { targetOf } from '../access/place.js'
 import { change } from '../change/path.js'
 import type { ApplyOptions } from '../options.js'
 import { applying } from '../reconcile/applying.js'
-import type { ApplyResult } from '../reconcile/reconcile.js'
+import type { ApplyResult } from '../reconcile/run-round.js'
 
 export type { ApplyResult }
 

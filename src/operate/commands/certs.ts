@@ -10,8 +10,9 @@ import { change } from '../change/path.js'
 import type { ApplyOptions, VerbOptions } from '../options.js'
 import { applying } from '../reconcile/applying.js'
 import { isHalfApplied, withoutOtherEdits } from '../reconcile/other-edits.js'
-import type { ApplyResult } from '../reconcile/reconcile.js'
 import { renewOldAuthorities } from '../reconcile/renew-old-authorities.js'
+import type { KeyEdit } from '../reconcile/round.js'
+import type { ApplyResult } from '../reconcile/run-round.js'
 
 export interface CertificateRow {
   /** Undefined for the credentials on this computer. */
@@ -70,11 +71,9 @@ export const listCertificates = (file: string | undefined, options: VerbOptions)
 export const renewCertificates = async (file: string | undefined, options: ApplyOptions): Promise<ApplyResult> => {
   const found = await findTarget(file, options.emit)
   const target = (await isHalfApplied(found)) ? found : await withoutOtherEdits(found, options.emit)
-  const apply = applying('certs renew', { file }, { inFile: target.cluster })
-  const run: typeof apply.run = async (context) => {
-    await renewOldAuthorities(context.target, lifetimes.warnAuthorityMs, options)
-    await renewLeaves(context.target.state.pki, Date.now())
-    return apply.run(context)
+  const edit: KeyEdit = async (pki, emit) => {
+    await renewOldAuthorities(lifetimes.warnAuthorityMs)(pki, emit)
+    await renewLeaves(pki, Date.now())
   }
-  return change({ ...apply, run }, target, options)
+  return change(applying('certs renew', { file }, { inFile: target.cluster, edit }), target, options)
 }

@@ -1,10 +1,12 @@
 import { existsSync } from 'node:fs'
 import { removeHosted } from '../../features/hosted/operate/remove.js'
 import { labPaths } from '../../lab/paths.js'
-import { removeLab } from '../../lab/remove.js'
+import { machinesOfLab, removeLab } from '../../lab/remove.js'
 import type { Emit } from '../../model/event.js'
 import { loadOrDefault } from '../access/load.js'
 import { isPath } from '../access/target.js'
+import { DryRun } from '../change/dry-run.js'
+import { type ListedStep, planOfSteps } from '../change/listed-steps.js'
 import { changing } from '../change/locks.js'
 import type { ChangeOptions } from '../options.js'
 import { stateRoot } from '../state/state.js'
@@ -16,6 +18,12 @@ import { stateRoot } from '../state/state.js'
 export const down = async (fileOrName: string | undefined, options: ChangeOptions): Promise<{ removed: string[]; ms: number }> => {
   const startedMs = performance.now()
   const name = await nameOf(fileOrName, options.emit)
+  if (options.dryRun) {
+    const steps = (await machinesOfLab(labPaths(stateRoot(), name))).map(
+      (machine): ListedStep => ({ id: `lab/remove/${machine}`, title: 'is deleted with its disk', machine, risk: 'destructive' }),
+    )
+    throw new DryRun(planOfSteps(name, 'Machines on this computer', steps))
+  }
   const remove = async (): Promise<string[]> => {
     // The host cluster may contain objects of this cluster. They can be removed only while the lab exists, which is removed last, so this
     // also works after a kill.

@@ -1,12 +1,12 @@
 import { uncordon } from '../../drain/cordon.js'
 import type { Drained, DrainOptions } from '../../drain/drain.js'
 import { pick } from '../../machine/ssh-fleet.js'
-import type { Plan } from '../../model/plan.js'
-import { plannedStep } from '../../run/runner.js'
 import { drainOnRequest } from '../../steps/drain.js'
 import { takeBack } from '../../steps/fence.js'
+import type { Seen } from '../../steps/step.js'
 import { findOperated } from '../access/target.js'
 import type { Context } from '../change/context.js'
+import { inOneStep } from '../change/listed-steps.js'
 import { change } from '../change/path.js'
 import type { ChangeOptions } from '../options.js'
 
@@ -23,18 +23,24 @@ export const drainMachine = async (file: string | undefined, name: string, optio
   const work = drainOnRequest(options, (result) => {
     drained = result
   })
-  const plan = async ({ session }: Context): Promise<Plan> => {
-    const step = { id: `drain/machine/${name}`, stage: 'drain', title: 'its pods are moved to other machines', machine: name }
-    const seen = await work.observe((await session()).ctx, name)
-    const steps = [plannedStep({ ...step, needs: [], lane: 'any', risk: 'restart' }, seen)]
-    return { v: 1, cluster: target.cluster.name, stages: [], steps, batches: [] }
-  }
+  const observe = async ({ session }: Context): Promise<Seen> => work.observe((await session()).ctx, name)
+  const step = {
+    id: `drain/machine/${name}`,
+    title: 'its pods are moved to other machines',
+    machine: name,
+    risk: 'restart',
+    observe,
+  } as const
   const run = async ({ session }: Context): Promise<Drained> => {
     await work.run((await session()).ctx, name)
     return drained as Drained
   }
   const intent = { kind: 'maintenance', machines: [name] } as const
-  return change({ verb: 'machine drain', intent, plan, run, outcomeOf: ({ evicted }) => ({ changed: evicted.length }) }, target, options)
+  return change(
+    inOneStep(step, { verb: 'machine drain', intent, run, outcomeOf: ({ evicted }) => ({ changed: evicted.length }) }),
+    target,
+    options,
+  )
 }
 
 /** Allows new pods on a machine again, also after a fence. Returns false if they were already allowed. */
@@ -46,5 +52,10 @@ export const uncordonMachine = async (file: string | undefined, name: string, op
     return [await takeBack(ctx, name), await uncordon(ctx, name)].includes(true)
   }
   const intent = { kind: 'operation', machines: [name] } as const
-  return change({ verb: 'machine uncordon', intent, run, outcomeOf: (changed) => ({ changed: Number(changed) }) }, target, options)
+  const step = { id: `nodes/uncordon/${name}`, title: 'node accepts new pods', machine: name }
+  return change(
+    inOneStep(step, { verb: 'machine uncordon', intent, run, outcomeOf: (changed) => ({ changed: Number(changed) }) }),
+    target,
+    options,
+  )
 }

@@ -23,6 +23,8 @@ import { openSession } from '../access/session.js'
 import { findRunning, withSession } from '../access/target.js'
 import type { Outcome } from '../change/command.js'
 import type { Context } from '../change/context.js'
+import { DryRun } from '../change/dry-run.js'
+import { planOfSteps } from '../change/listed-steps.js'
 import { changing, onHosts, withHostCluster } from '../change/locks.js'
 import { change } from '../change/path.js'
 import { raisePriority } from '../change/raise-priority.js'
@@ -162,6 +164,8 @@ const removeHostLock = (target: Target, options: VerbOptions): Promise<void> =>
  */
 export const heal = async (file: string | undefined, options: ChangeOptions): Promise<{ cluster: Cluster; healed: UndoneFault[] }> => {
   const target = await findRunning(file, options.emit)
+  const step = { id: 'heal/faults', title: 'faults and namespaces that a drill has left are removed, if there are any' }
+  if (options.dryRun) throw new DryRun(planOfSteps(target.cluster.name, 'quorate heal', [step]))
   const scope = drillScope(target)
   const work = async (): Promise<UndoneFault[]> => {
     const undone = await undoOpenFaults(scope).finally(() => scope.fleet.close())

@@ -3,18 +3,17 @@ import { addMachines, type MachineRow, moveMachine, removeMachines } from '../..
 import { withoutMachineKeep } from '../../features/takeover/config.js'
 import { pick } from '../../machine/ssh-fleet.js'
 import { type Cluster, etcdMachines, type MachineSpec, type Role, workers } from '../../model/cluster.js'
-import type { Plan } from '../../model/plan.js'
 import { type Problem, type ProblemError, problemError } from '../../model/problem.js'
 import { type ProblemName, problemCodes } from '../../model/problem-codes.js'
 import { loadOrDefault } from '../access/load.js'
 import { placeOf, type Target, targetOf } from '../access/place.js'
 import { findTarget } from '../access/target.js'
 import type { Intent } from '../change/command.js'
-import { change, preview } from '../change/path.js'
-import type { ApplyOptions, PlanOptions } from '../options.js'
-import { applying, proposalToApply } from '../reconcile/applying.js'
+import { change } from '../change/path.js'
+import type { ApplyOptions } from '../options.js'
+import { applying } from '../reconcile/applying.js'
 import { formerMachines } from '../reconcile/former-machines.js'
-import type { ApplyResult } from '../reconcile/reconcile.js'
+import type { ApplyResult } from '../reconcile/run-round.js'
 import { type EditedFile, editClusterFile } from './edit-cluster-file.js'
 
 export interface NewMachine {
@@ -160,12 +159,8 @@ const changeOf = (verb: string, file: string, leaving: readonly string[], { clus
   save,
 })
 
-/** Returns the steps of a change. The file and the cluster stay as they are. */
-export const planMachineChange = ({ intent, target, inFile, dataLost = [] }: MachineChange, options: PlanOptions): Promise<Plan> =>
-  preview(proposalToApply(intent, { inFile, dataLost }), target, options)
-
 /** Changes the cluster and measures the outage for clients. */
 export const applyMachineChange = (
   { verb, intent, target, inFile, save, dataLost = [] }: MachineChange,
   options: ApplyOptions,
-): Promise<ApplyResult> => change(applying(verb, intent, { inFile, dataLost, measure: true, saveFile: save }), target, options)
+): Promise<ApplyResult> => change(applying(verb, intent, { inFile, dataLost, measure: true, onAccepted: save }), target, options)

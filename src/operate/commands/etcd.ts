@@ -13,6 +13,7 @@ import { problemError } from '../../model/problem.js'
 import type { Session } from '../access/session.js'
 import { findOperated, withReader } from '../access/target.js'
 import type { Outcome } from '../change/command.js'
+import { inOneStep, type ListedStep } from '../change/listed-steps.js'
 import { change } from '../change/path.js'
 import type { ChangeOptions, VerbOptions } from '../options.js'
 
@@ -95,7 +96,7 @@ export const etcdStatus = (file: string | undefined, options: VerbOptions): Prom
 
 /** Changes etcd members while the cluster is locked for other changes. */
 const changeMembers = async <T>(
-  verb: string,
+  { verb, ...step }: ListedStep & { verb: string },
   file: string | undefined,
   options: ChangeOptions,
   work: (access: EtcdAccess) => Promise<T>,
@@ -104,7 +105,7 @@ const changeMembers = async <T>(
   const target = await findOperated(file, options.emit)
   const outcomeOf = (result: T): Outcome => ({ changed: countOf(result) })
   return change(
-    { verb, intent: { kind: 'operation' }, run: async ({ session }) => work(accessOf(await session())), outcomeOf },
+    inOneStep(step, { verb, intent: { kind: 'operation' }, run: async ({ session }) => work(accessOf(await session())), outcomeOf }),
     target,
     options,
   )
@@ -113,7 +114,7 @@ const changeMembers = async <T>(
 /** Ends the alarms whose cause is gone. Returns all. */
 export const etcdDisarm = (file: string | undefined, options: ChangeOptions): Promise<AlarmState[]> =>
   changeMembers(
-    'etcd alarms',
+    { verb: 'etcd alarms', id: 'etcd/disarm', title: 'alarms whose cause is gone are ended' },
     file,
     options,
     (access) => examineAlarms(access, { disarm: true }),
@@ -123,7 +124,7 @@ export const etcdDisarm = (file: string | undefined, options: ChangeOptions): Pr
 /** Defragments the stores, one member after another, the leader last. Ends the alarm NOSPACE if there is one. */
 export const etcdDefrag = (file: string | undefined, options: ChangeOptions & { always?: boolean }): Promise<Defragmented[]> =>
   changeMembers(
-    'etcd defrag',
+    { verb: 'etcd defrag', id: 'etcd/defragment', title: 'members are defragmented, one after another', risk: 'failover' },
     file,
     options,
     (access) => reclaimSpace(access, { always: options.always ?? false }),
@@ -133,7 +134,7 @@ export const etcdDefrag = (file: string | undefined, options: ChangeOptions & { 
 /** Moves the leader away from a machine, before work on that machine. */
 export const etcdMoveLeader = (file: string | undefined, machine: string, options: ChangeOptions): Promise<void> =>
   changeMembers(
-    'etcd move-leader',
+    { verb: 'etcd move-leader', id: `etcd/move-leader/${machine}`, title: 'is not the leader', machine, risk: 'failover' },
     file,
     options,
     async (access) => {

@@ -3,6 +3,7 @@ import { pick } from '../../machine/ssh-fleet.js'
 import { fence } from '../../steps/fence.js'
 import { findOperated } from '../access/target.js'
 import type { Context } from '../change/context.js'
+import { inOneStep } from '../change/listed-steps.js'
 import { change } from '../change/path.js'
 import type { ChangeOptions } from '../options.js'
 
@@ -29,6 +30,8 @@ export const fenceMachine = async (
   pick(cluster.machines, name)
   const intent = { kind: 'operation', machines: [name], ...(!lab || typed !== undefined ? { confirmation: { typed } } : {}) } as const
   const run = async ({ session }: Context): Promise<Released> => fence((await session()).ctx, name, lab)
+  const title = `${lab ? 'is powered off, and ' : ''}its pods and volumes are released`
+  const step = { id: `fence/machine/${name}`, title, machine: name, risk: 'destructive' } as const
   // That the machine is off is the purpose of the command, so the checks are not compared.
-  return change({ verb: 'machine fence', intent, run, outcomeOf: () => ({ changed: 1, checks: [] }) }, target, options)
+  return change(inOneStep(step, { verb: 'machine fence', intent, run, outcomeOf: () => ({ changed: 1, checks: [] }) }), target, options)
 }

@@ -4,6 +4,7 @@ import { guestsOf, removeHosted } from '../../features/hosted/operate/remove.js'
 import { pick } from '../../machine/ssh-fleet.js'
 import type { Cluster } from '../../model/cluster.js'
 import { distinctHosts } from '../../model/host-names.js'
+import type { Plan } from '../../model/plan.js'
 import { type ProblemError, problem, problemError } from '../../model/problem.js'
 import { problemCodes } from '../../model/problem-codes.js'
 import { removalStages } from '../../plan/removal-phases.js'
@@ -12,7 +13,7 @@ import { type Target, targetOf } from '../access/place.js'
 import type { Session } from '../access/session.js'
 import { findTarget } from '../access/target.js'
 import type { Context } from '../change/context.js'
-import { runTree, type Tree } from '../change/engine.js'
+import { planTree, runTree, type Tree } from '../change/engine.js'
 import { change } from '../change/path.js'
 import type { ChangeOptions, VerbOptions } from '../options.js'
 import { formerMachines } from '../reconcile/former-machines.js'
@@ -150,11 +151,19 @@ export const leave = async (file: string, { confirm, gone = [], ...options }: Le
   const target = await hostsOf(file, options)
   const { cluster } = target
   for (const name of gone) pick(cluster.machines, name)
-  const run = async (context: Context): Promise<string[]> => {
-    const session = await context.session()
+  const examined = async (context: Context): Promise<Tree> => {
     const authorities = await requireAuthorities(target)
-    await refuseGuests(session)
-    const { results } = await runTree(session, treeOf(target, authorities, gone)).catch((error: unknown) => {
+    await refuseGuests(await context.session())
+    return treeOf(target, authorities, gone)
+  }
+  let tree: Promise<Tree> | undefined
+  const treeIn = (context: Context): Promise<Tree> => {
+    tree ??= examined(context)
+    return tree
+  }
+  const plan = async (context: Context): Promise<Plan> => planTree(await context.session(), await treeIn(context))
+  const run = async (context: Context, planned: Plan | undefined): Promise<string[]> => {
+    const { results } = await runTree(await context.session(), await treeIn(context), planned).catch((error: unknown) => {
       throw withHosts(error, cluster.name)
     })
     return cluster.machines
@@ -162,6 +171,6 @@ export const leave = async (file: string, { confirm, gone = [], ...options }: Le
       .filter((name) => results.some((one) => one.step === `removal/host/${name}` && one.outcome === 'changed'))
   }
   const intent = { kind: 'removal', confirmation: { typed: confirm } } as const
-  const removed = await change({ verb: 'leave', intent, run, outcomeOf: (hosts) => ({ changed: hosts.length }) }, target, options)
+  const removed = await change({ verb: 'leave', intent, plan, run, outcomeOf: (hosts) => ({ changed: hosts.length }) }, target, options)
   return { cluster, removed, ms: performance.now() - startedMs }
 }

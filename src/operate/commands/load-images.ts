@@ -16,6 +16,8 @@ import { type Target, targetOf } from '../access/place.js'
 import { requireRunning } from '../access/running.js'
 import { findRunning, withSession } from '../access/target.js'
 import type { Outcome } from '../change/command.js'
+import { DryRun } from '../change/dry-run.js'
+import { planOfSteps } from '../change/listed-steps.js'
 import { changing } from '../change/locks.js'
 import { change } from '../change/path.js'
 import type { ChangeOptions } from '../options.js'
@@ -117,9 +119,21 @@ const changeImages = async (
     ok: machines.every((one) => !one.problem),
     changed: machines.filter((one) => one.changed).length,
   })
+  const title = verb === 'image remove' ? 'images are removed' : 'has the loaded images'
+  const onNodes = (built ? nodes(built.cluster) : []).map(({ name }) => ({ id: `images/load/${name}`, title, machine: name }))
+  const plan = planOfSteps(target.cluster.name, 'Loaded images', [
+    { id: 'images/list', title: 'the list on this computer changes' },
+    ...onNodes,
+  ])
+  if (built)
+    return change(
+      { verb, intent: { kind: 'operation' }, plan: async () => plan, run: (context) => work(context.options), outcomeOf },
+      built,
+      options,
+    )
   // Without a cluster, only the list on this computer changes.
-  if (!built) return changing(verb, [target], options, () => work(options), outcomeOf)
-  return change({ verb, intent: { kind: 'operation' }, run: (context) => work(context.options), outcomeOf }, built, options)
+  if (options.dryRun) throw new DryRun(plan)
+  return changing(verb, [target], options, () => work(options), outcomeOf)
 }
 
 /** The names of the cluster's own images, in every pinned version. */

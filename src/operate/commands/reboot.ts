@@ -24,7 +24,7 @@ import type { Context } from '../change/context.js'
 import { planTree, runTree, type Tree } from '../change/engine.js'
 import { failingFast } from '../change/fail-fast.js'
 import { whileMeasuring } from '../change/measured-change.js'
-import { change, preview } from '../change/path.js'
+import { change } from '../change/path.js'
 import type { ChangeOptions, Permissions, ProbeOptions, VerbOptions } from '../options.js'
 import { bootIdsBefore, forgetReboots, idsOf, type RequestedReboots, readReboots, recordReboots } from './reboot-record.js'
 
@@ -119,7 +119,7 @@ export const rebootMachines = async (file: string | undefined, request: RebootRe
   parseProbes(request.probes)
   const proposal = await proposalToReboot(file, request, options)
   const { cluster, lab, state } = proposal.target
-  const run = async (context: Context): Promise<Omit<Rebooted, 'ms'>> => {
+  const run = async (context: Context, plan: Plan | undefined): Promise<Omit<Rebooted, 'ms'>> => {
     const [session, requested] = await Promise.all([context.session(), proposal.requested(context)])
     const before = idsOf(requested)
     const names = Object.keys(before)
@@ -138,7 +138,7 @@ export const rebootMachines = async (file: string | undefined, request: RebootRe
     const tree = treeOf(names, { before, ...(lab ? { powerOn: (name) => start(lab, name) } : {}) }, claims, away)
     const reboot = async (): Promise<void> => {
       await recordReboots(state, requested)
-      await runTree(session, tree)
+      await runTree(session, tree, plan)
     }
     const { clients } = await whileMeasuring(session, lab, reboot, { away, probes: request.probes })
     await forgetReboots(state, names)
@@ -147,10 +147,4 @@ export const rebootMachines = async (file: string | undefined, request: RebootRe
   const outcomeOf = ({ machines, checks }: Omit<Rebooted, 'ms'>): Outcome => ({ changed: machines.length, checks })
   const result = await change({ ...proposal, verb: 'machine reboot', run, outcomeOf }, proposal.target, permitted(options, request))
   return { ...result, ms: performance.now() - startedMs }
-}
-
-/** Returns the order of the reboots, their possible effect on clients, and the reasons against them. */
-export const planReboot = async (file: string | undefined, request: RebootRequest, options: VerbOptions & Permissions): Promise<Plan> => {
-  const proposal = await proposalToReboot(file, request, options)
-  return preview(proposal, proposal.target, permitted(options, request))
 }

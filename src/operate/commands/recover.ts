@@ -16,12 +16,13 @@ import type { StepWork } from '../../steps/step.js'
 import { requireRunning } from '../access/running.js'
 import { findTarget, withSession } from '../access/target.js'
 import type { Context } from '../change/context.js'
-import { runTree, type Tree } from '../change/engine.js'
+import type { Contribution } from '../change/contribution.js'
 import { change } from '../change/path.js'
 import type { ApplyOptions, ChangeOptions } from '../options.js'
-import { outcomeOfApply, proposalToApply } from '../reconcile/applying.js'
+import { applying } from '../reconcile/applying.js'
 import { requirePossible } from '../reconcile/possible.js'
-import { type ApplyResult, reconcile } from '../reconcile/reconcile.js'
+import type { Scope } from '../reconcile/round.js'
+import type { ApplyResult } from '../reconcile/run-round.js'
 import { recordRestore } from '../reconcile/unfinished-restore.js'
 import type { StateDir } from '../state/state.js'
 import { startLabMembers } from './start-lab-members.js'
@@ -62,17 +63,17 @@ const patienceMs = 3000
 const startMs = 30_000
 
 /**
- * Examines the remaining data of all members. Starts the etcd machines of a lab, creates copies on the machines and changes nothing else. Throws etcd-has-quorum if nothing
- * has to be recovered, etcd-members-stopped if enough members still have their data, etcd-data-not-examined if the newest data may be missing,
+ * Examines the remaining data of all members. Starts the etcd machines of a lab, unless it is a dry run, creates copies on the machines and changes
+ * nothing else. Throws etcd-has-quorum if nothing has to be recovered, etcd-members-stopped if enough members still have their data, etcd-data-not-examined if the newest data may be missing,
  * and etcd-data-gone if no member has any.
  */
-export const examineRemains = async (file: string | undefined, options: ChangeOptions): Promise<Remains> => {
+export const examineRemains = async (file: string | undefined, { dryRun, ...options }: ChangeOptions): Promise<Remains> => {
   const target = await findTarget(file, options.emit)
   if (target.cluster.etcd.external) throw problemError('etcd-is-external', { cluster: target.cluster.name })
   await requireRunning(target, 'recover NAME')
   const run = async ({ target, options }: Context<ChangeOptions>): Promise<Remains> => {
     await requirePossible(target, undefined)
-    const started = await startLabMembers(target, options)
+    const started = !dryRun && (await startLabMembers(target, options))
     return withSession(target, options, async ({ ctx, cluster }) => {
       if (ctx.etcd.length === 0) throw problemError('cluster-not-built', { cluster: cluster.name })
       const agreed = await agreedWithin(ctx, started ? startMs : patienceMs)
@@ -176,22 +177,22 @@ export const recover = async (
   const dataLost = etcdMachines(target.cluster).flatMap(({ name }) => (name === best?.machine ? [] : [name]))
   // The machines of a lab are started again.
   const absent = target.lab ? [] : remains.silent
-  const run = async (context: Context<ApplyOptions>): Promise<ApplyResult> => {
-    if (!best) throw problemError('etcd-data-gone', { cluster: remains.cluster, reason: 'no copy was found' })
-    const tree = recoveryTree(target.state, best.machine, remains.silent)
-    await withSession(context.target, context.options, (session) => runTree(session, tree))
-    const result = await reconcile(context, { dataLost, absent, addons: 'none' })
+  if (!best) throw problemError('etcd-data-gone', { cluster: remains.cluster, reason: 'no copy was found' })
+  const repair = [() => recoveryOf(target.state, best.machine, remains.silent)]
+  const scope: Scope = { repair, dataLost, absent, addons: 'none', inFile: target.cluster }
+  const command = applying('recover', { file, confirmation: { typed: confirmed } }, scope)
+  const run: typeof command.run = async (context, plan) => {
+    const result = await command.run(context, plan)
     for (const name of absent) {
       const text = `does not respond. When it or a replacement with the same address runs, use quorate machine replace ${name}`
       options.emit({ type: 'note', level: 'warning', text, machine: name })
     }
     return result
   }
-  const proposal = proposalToApply({ file, confirmation: { typed: confirmed } }, { dataLost, addons: 'none', inFile: target.cluster })
-  return change({ ...proposal, verb: 'recover', run, outcomeOf: outcomeOfApply }, target, options)
+  return change({ ...command, run }, target, options)
 }
 
-const recoveryTree = (state: StateDir, best: string, absent: readonly string[]): Tree => ({
+const recoveryOf = (state: StateDir, best: string, absent: readonly string[]): Contribution => ({
   stages: recoveryStages(best, absent),
   work: { 'recovery/begin': beginWork(state), 'recovery/leave': leave },
 })

@@ -2,26 +2,28 @@ import { flagsDir, leavesName, snapshotName } from '../../backup/manifest.js'
 import type { Unpacked } from '../../backup/unpack.js'
 import { warnOfOtherAddons } from '../../features/addons/operate/differences.js'
 import { examineSavedEncryption, takeSavedKeys } from '../../features/encryption/operate/restore.js'
-import { requireNone } from '../../model/problem.js'
 import { adoptAuthorities, replaceAuthorities } from '../../pki/authorities.js'
 import { endOutdatedRotation } from '../../pki/rotation.js'
 import { importLeaves } from '../../pki/share-leaves.js'
 import { followStages, restoreStages } from '../../plan/restore-phases.js'
 import { ownersFlagFiles } from '../../render/backup.js'
 import { followWork, type OnRestoreStage, restoreWork } from '../../steps/restore.js'
-import type { Target } from '../access/place.js'
 import type { Command } from '../change/command.js'
 import type { Context } from '../change/context.js'
 import { change } from '../change/path.js'
 import type { ApplyOptions } from '../options.js'
 import { outcomeOfApply } from '../reconcile/applying.js'
 import { runExaminations } from '../reconcile/examinations.js'
-import { type ApplyResult, reconcile } from '../reconcile/reconcile.js'
+import { planRounds } from '../reconcile/plan-rounds.js'
 import { takeSecretFiles } from '../reconcile/restored-files.js'
+import type { Scope } from '../reconcile/round.js'
+import type { ApplyResult } from '../reconcile/run-round.js'
+import { runRounds } from '../reconcile/run-rounds.js'
 import { silentHosts } from '../reconcile/silent-hosts.js'
 import { recordRestore } from '../reconcile/unfinished-restore.js'
 import { keepApplied } from '../state/applied.js'
 import { appliedIn } from '../state/saved-cluster.js'
+import type { StateDir } from '../state/state.js'
 
 import { authoritiesHere, authoritiesIn, type OpenBackup, succeeds } from './open-backup.js'
 
@@ -45,8 +47,8 @@ export const restore = async (
 ): Promise<ApplyResult> => {
   const { target, manifest, contents } = backup
   const id = new Date().toISOString().slice(0, 19).replace(/[-:]/g, '')
-  const run = async (context: Context<ApplyOptions>): Promise<ApplyResult> => {
-    requireNone(await takeSecretFiles(target, contents.texts))
+  let silent: Promise<string[]> | undefined
+  const scopeIn = async (context: Context): Promise<Scope & { absent: string[] }> => {
     const files = Object.entries(ownersFlagFiles(target.cluster)).flatMap(([flag, path]) => {
       const content = contents.texts[flagsDir + flag]
       // The restored data is encrypted with the keys of that time.
@@ -54,15 +56,21 @@ export const restore = async (
     })
     const data = { path: backup.snapshotPath, sha256: manifest.files[snapshotName]?.sha256 ?? '', id, raise: raiseFor(backup), files }
     const reached: OnRestoreStage = (stage) => recordRestore(target, backup.from, stage)
-    const absent = await silentHosts(target)
-    await takeSavedKeys(context, contents)
-    const result = await reconcile(context, {
+    silent ??= silentHosts(target)
+    const absent = await silent
+    return {
+      repair: [],
+      edit: (pki) => takeSavedKeys(context, contents, pki),
       beginsAgain: true,
       addons: 'none',
       absent,
       restore: { stages: [...restoreStages, ...followStages], work: { ...restoreWork(data, reached), ...followWork(reached, absent) } },
-    })
-    for (const name of absent) {
+    }
+  }
+  const run: Command<ApplyResult, ApplyOptions>['run'] = async (context, plan) => {
+    const scope = await scopeIn(context)
+    const result = await runRounds(context, scope, plan)
+    for (const name of scope.absent) {
       const text = 'was left out, because it does not respond. When it runs again, reboot it and run quorate apply'
       options.emit({ type: 'note', level: 'warning', text, machine: name })
     }
@@ -71,11 +79,13 @@ export const restore = async (
   const command: Command<ApplyResult, ApplyOptions> = {
     verb: 'restore',
     intent: { kind: 'restore', confirmation: { typed: confirmed } },
-    takeKeys: () => takeKeys(target, contents),
+    takeKeys: (state) => takeKeys(state, contents),
     examine: async (context) => [
       ...(await runExaminations(['newHosts', 'queues', 'addresses'], context)),
       ...(await examineSavedEncryption(context, contents)),
+      ...(await takeSecretFiles(context.target, contents.texts)),
     ],
+    plan: async (context) => planRounds(context, await scopeIn(context)),
     run,
     warnOfRest: isTrial ? undefined : warnOfOtherAddons,
     outcomeOf: outcomeOfApply,
@@ -92,7 +102,7 @@ export const restore = async (
  * If this computer has no keys of the cluster, or those from before a replacement of its authorities, imports those of the backup, as
  * `adopt` does from a control plane. The data of an older backup is restored with the current authorities.
  */
-const takeKeys = async ({ state }: Target, contents: Unpacked): Promise<void> => {
+const takeKeys = async (state: StateDir, contents: Unpacked): Promise<void> => {
   const saved = authoritiesIn(contents)
   if (!(await adoptAuthorities(state.pki, saved))) {
     if (succeeds((await authoritiesHere(state)) ?? {}, saved)) return

@@ -10,27 +10,31 @@ import {
   beginRotation,
   endRotation,
   enterPhase,
+  phasesLeft,
   type Rotation,
   type RotationName,
   type RotationPhase,
   rotationPhases,
   unfinishedRotation,
 } from '../../pki/rotation.js'
+import { serving } from '../../plan/restore-phases.js'
 import { asProblem } from '../../run/runner.js'
-import { targetOf } from '../access/place.js'
+import { type Target, targetOf } from '../access/place.js'
 import { requireRunning } from '../access/running.js'
 import type { Session } from '../access/session.js'
 import { findTarget, withSession } from '../access/target.js'
 import { failuresOf } from '../change/baseline.js'
-import type { Outcome } from '../change/command.js'
+import type { Command } from '../change/command.js'
 import type { Context } from '../change/context.js'
-import { sumOfClients } from '../change/measured-change.js'
 import { change } from '../change/path.js'
 import type { ApplyOptions, VerbOptions } from '../options.js'
-import { proposalToApply } from '../reconcile/applying.js'
+import { applying } from '../reconcile/applying.js'
 import { runExaminations } from '../reconcile/examinations.js'
 import { withoutOtherEdits } from '../reconcile/other-edits.js'
-import { type ApplyResult, reconcile } from '../reconcile/reconcile.js'
+import { planRounds } from '../reconcile/plan-rounds.js'
+import type { KeyEdit, Round, Scope } from '../reconcile/round.js'
+import type { ApplyResult } from '../reconcile/run-round.js'
+import { runRounds } from '../reconcile/run-rounds.js'
 import { type TokensInUse, tokensSignedBy } from './service-account-tokens.js'
 
 /** Authorities as users name them. */
@@ -157,51 +161,60 @@ export const rotateAuthorities = async (
     if (continues) return baseline.absent.map((name) => asProblem(baseline.unanswered.get(name), name))
     return baseline.checks.length > 0 && failuresOf(baseline).length === 0 ? unknownNodes(await session()) : []
   }
-  const run = async (context: Context<ApplyOptions>): Promise<Rotated & Pick<Outcome, 'changed'>> => {
-    const rotation =
-      (await unfinishedRotation(state.pki)) ??
-      (await beginRotation(
-        state.pki,
-        authorities.map((name) => names[name]),
-      ))
-    const results: ApplyResult[] = []
-    const resultWith = (more: Pick<Rotated, 'tokensInUse'>): Rotated & { changed: number } => ({
-      cluster: cluster.name,
-      authorities,
-      ms: performance.now() - startedMs,
-      clients: sumOfClients(results.flatMap((one) => one.clients ?? [])),
-      checks: results.at(-1)?.checks ?? [],
-      changed: results.reduce((sum, one) => sum + one.changed, 0),
-      ...more,
-    })
-    for (const [i, phase] of rotationPhases.entries()) {
-      if (phase === 'forget') {
-        const tokensInUse = await withSession(targetOf(cluster, state.place), context.options, (session) =>
-          requireUnused(session, rotation),
-        )
-        if (tokensInUse) return resultWith({ tokensInUse })
-      }
-      const isNew = await enterPhase(state.pki, rotation, phase, Date.now())
-      // The phase that an interrupted rotation had reached may not have been completed on all machines.
-      if (!isNew && results.length > 0) continue
-      const text = isNew ? `phase ${i + 1} of ${rotationPhases.length}: ${titles[phase]}` : 'completes the phase that was interrupted'
-      options.emit({ type: 'note', level: 'info', text })
-      results.push(await reconcile(context, { measure: true }))
-    }
-    await endRotation(state.pki)
-    return resultWith({})
+  let tokensInUse: TokensInUse | undefined
+  const isUnused = async ({ options: locked }: Context): Promise<boolean> => {
+    const rotation = (await unfinishedRotation(state.pki)) ?? {}
+    tokensInUse = await withSession(targetOf(cluster, state.place), locked, (session) => requireUnused(session, rotation))
+    return tokensInUse === undefined
   }
-  const proposal = proposalToApply({ file, needsHealth: !continues, confirmation: { typed: confirmed } })
-  const { changed: _, ...result } = await change(
-    {
-      ...proposal,
-      verb: 'certs rotate-ca',
-      examine: async (context) => [...(await examine(context)), ...(await runExaminations(['encryption'], context))],
-      run,
-      outcomeOf: (done) => done,
+  const scopeIn = (context: Context): Promise<Scope> => scopeOfRotation(target, authorities, () => isUnused(context))
+
+  const intent = { file, needsHealth: !continues, confirmation: { typed: confirmed } }
+  const command: Command<ApplyResult, ApplyOptions> = {
+    ...applying('certs rotate-ca', intent),
+    examine: async (context) => [...(await examine(context)), ...(await runExaminations(['encryption'], context))],
+    plan: async (context) => planRounds(context, await scopeIn(context)),
+    run: async (context, plan) => {
+      const result = await runRounds(context, await scopeIn(context), plan)
+      if (!tokensInUse) await endRotation(state.pki)
+      return result
     },
-    target,
-    options,
-  )
-  return result
+  }
+  const { clients = [], checks } = await change(command, target, options)
+  const ms = performance.now() - startedMs
+  return { cluster: cluster.name, authorities, ms, clients, checks, ...(tokensInUse ? { tokensInUse } : {}) }
+}
+
+/** A round for each phase that is left. The phase that an interrupted rotation has reached may not be complete on all machines, so it comes first. */
+const scopeOfRotation = async (
+  { cluster, state }: Target,
+  authorities: readonly Replaceable[],
+  isUnused: () => Promise<boolean>,
+): Promise<Scope> => {
+  const begun = await unfinishedRotation(state.pki)
+  const left = begun ? await phasesLeft(state.pki, begun) : rotationPhases
+  const later = left.filter((phase) => phase !== 'trust')
+  const aimOf = (phase: RotationPhase): string => `phase ${rotationPhases.indexOf(phase) + 1} of ${rotationPhases.length}: ${titles[phase]}`
+  const entering =
+    (phases: readonly RotationPhase[]): KeyEdit =>
+    async (pki) => {
+      const rotation =
+        (await unfinishedRotation(pki)) ??
+        (await beginRotation(
+          pki,
+          authorities.map((name) => names[name]),
+        ))
+      for (const phase of phases) await enterPhase(pki, rotation, phase, Date.now())
+    }
+  const getsKeys = authorities.includes('kubernetes') ? cluster.machines : serving(cluster)
+  const further = later.map((phase): Round => {
+    const round = { cluster, aim: aimOf(phase), measure: true, keyEdits: [entering([phase])], getsKeys }
+    return phase === 'forget' ? { ...round, isDue: isUnused } : round
+  })
+  return {
+    edit: entering(rotationPhases.filter((phase) => phase === 'trust' || !left.includes(phase))),
+    aim: left.includes('trust') ? aimOf('trust') : 'completes the phase that was interrupted',
+    measure: true,
+    further,
+  }
 }

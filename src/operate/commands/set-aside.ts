@@ -1,7 +1,9 @@
 import { reasonOf } from '../../base/reason.js'
 import { type SetAside, setAsideOn } from '../../observe/set-aside.js'
+import type { Seen } from '../../steps/step.js'
 import { findOperated, findRunning } from '../access/target.js'
 import type { Context } from '../change/context.js'
+import { inOneStep, requested } from '../change/listed-steps.js'
 import { change } from '../change/path.js'
 import type { ChangeOptions, VerbOptions } from '../options.js'
 
@@ -50,5 +52,12 @@ export const pruneSetAside = async (
     return deleted
   }
   const intent = { kind: 'operation', confirmation: { typed: confirmed } } as const
-  return change({ verb: 'set-aside prune', intent, run, outcomeOf: ({ length }) => ({ changed: length }) }, target, options)
+  const differences = items.map(({ machine, path }) => ({ of: `${machine}:${path}`, action: 'delete' as const, lines: [] }))
+  const observe = async (): Promise<Seen> => ({ ...requested, differences })
+  const step = { id: 'set-aside/prune', title: 'what is set aside is deleted', risk: 'destructive', observe } as const
+  return change(
+    inOneStep(step, { verb: 'set-aside prune', intent, run, outcomeOf: ({ length }) => ({ changed: length }) }),
+    target,
+    options,
+  )
 }

@@ -14,7 +14,7 @@ import { change, preview } from '../change/path.js'
 import type { ApplyOptions } from '../options.js'
 import { applying, proposalToApply } from '../reconcile/applying.js'
 import { backupBefore } from '../reconcile/change-version.js'
-import type { ApplyResult } from '../reconcile/reconcile.js'
+import type { ApplyResult } from '../reconcile/run-round.js'
 import { readApplied, readVersionRecord } from '../state/applied.js'
 import { chooseVersion, type VersionChange } from '../state/version-record.js'
 import { editClusterFile } from './edit-cluster-file.js'
@@ -82,6 +82,6 @@ export const planUpgrade = async (file: string, request: UpgradeRequest): Promis
 export const upgrade = async (file: string, request: UpgradeRequest): Promise<UpgradeResult> => {
   const { versions, after, inFile, save } = await resolve(file, request)
   const { from, to } = versions
-  const result = await change(applying('upgrade', { file, version: 'any' }, { inFile, measure: true, saveFile: save }), after, request)
+  const result = await change(applying('upgrade', { file, version: 'any' }, { inFile, measure: true, onAccepted: save }), after, request)
   return { ...result, from, to, snapshot: backupBefore(after.state, to), clients: result.clients ?? [] }
 }

@@ -1,4 +1,5 @@
 import { replaceFile } from '../../base/atomic-file.js'
+import type { Bundle } from '../../bundle/ensure.js'
 import { confirmCluster } from '../../check/run-checks.js'
 import { missingMembers } from '../../config/fixed-fields.js'
 import { expectAddons, noteAddons, reportAddons } from '../../features/addons/operate/scope.js'
@@ -12,13 +13,14 @@ import type { RunOutcome } from '../../run/runner.js'
 import type { StepWork } from '../../steps/step.js'
 import type { Session } from '../access/session.js'
 import { observing } from '../change/claims-work.js'
-import { planTree, runTree } from '../change/engine.js'
+import { treeOf } from '../change/contribution.js'
+import { planTree, runTree, type Tree } from '../change/engine.js'
 import { recordApplied, recordIntended } from '../state/applied.js'
 import { applyTree } from './apply-tree.js'
-import type { BuildOptions } from './build-options.js'
 import type { Former } from './former-machines.js'
 import type { LabPart } from './lab-machines.js'
 import { requirePossible } from './possible.js'
+import type { BuildOptions, Round } from './round.js'
 
 export interface Built {
   outcome: RunOutcome
@@ -28,7 +30,10 @@ export interface Built {
 
 const isVerified = ({ step, problem }: RunOutcome['results'][number]): boolean => step === 'claims/hold' && !problem
 
-/** Which etcd members leave after an earlier part of a change. Its new members cannot be asked yet. */
+export const preparationTree = (session: Session, { preparations = [] }: Round, bundle: () => Promise<Bundle>): Tree =>
+  treeOf(preparations.map((prepare) => prepare(session, bundle)))
+
+/** Which etcd members leave after an earlier round. Its new members cannot be asked yet. */
 const membersAfter = (running: Cluster, wanted: Cluster, former: Former | undefined): Readonly<Record<string, StepWork>> => {
   const leaves = (reason: string): StepWork => ({ observe: async () => ({ state: 'todo', reason }), run: async () => {} })
   const stale = missingMembers(wanted, running).filter((one) => !former?.machines.some(({ name }) => name === one.name))
@@ -39,7 +44,7 @@ const membersAfter = (running: Cluster, wanted: Cluster, former: Former | undefi
   }
 }
 
-/** Returns the missing steps without running them. `running`: the cluster after an earlier part of the change. `before`: the checks of the baseline. */
+/** Returns the missing steps without running them. `running`: the cluster after an earlier round. `before`: the checks of the baseline. */
 export const planCluster = async (
   opened: Session,
   lab: Lab | undefined,
@@ -51,10 +56,16 @@ export const planCluster = async (
   const image = (): never => {
     throw new Error('a plan starts no machines')
   }
-  await requirePossible(session, undefined, running)
+  await requirePossible(session, options.restore, running)
   const tree = await applyTree(session, lab && { lab, image }, { changed: () => false, hold: () => {}, before }, options)
   const assumed = running && membersAfter(running, session.cluster, options.former)
   return planTree(session, { ...tree, work: { ...tree.work, ...assumed } })
+}
+
+interface Accepted {
+  plan?: Pick<Plan, 'steps'> | undefined
+  /** Of the programs of Kubernetes, if their version is not pinned. The cluster accepts no others later. */
+  kubernetesDigest?: string | undefined
 }
 
 /** Runs the missing steps until the claims hold. `changed` shows whether a step of this run changed anything. */
@@ -62,7 +73,7 @@ export const buildCluster = async (
   opened: Session,
   labPart: LabPart | undefined,
   changed: () => boolean,
-  options: BuildOptions = {},
+  options: BuildOptions & Accepted = {},
 ): Promise<Built> => {
   const { absent = [], restore, goal, kubernetesDigest, onAccepted, addons } = options
   const session = await withAdopted(opened)
@@ -79,7 +90,7 @@ export const buildCluster = async (
   const recorded = { ...session, kubernetesDigest, ...(goal ? { goal } : {}) }
   if (addons === 'none') await expectAddons(session)
   await recordIntended(recorded)
-  const outcome = await runTree(session, tree)
+  const outcome = await runTree(session, tree, options.plan)
   if (absent.length > 0) checks = await confirmCluster(await observing(session))
   await noteAddons(session, outcome)
   await recordApplied(recorded)

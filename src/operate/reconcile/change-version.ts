@@ -3,13 +3,16 @@ import { join } from 'node:path'
 import { parseVersion } from '../../config/versions.js'
 import { releasedMachines } from '../../features/takeover/model.js'
 import type { Problem } from '../../model/problem.js'
+import { phase, type Stage } from '../../plan/phases.js'
 import { requireApi } from '../../steps/ask-api.js'
+import type { StepWork } from '../../steps/step.js'
 import { failuresOf } from '../change/baseline.js'
 import type { Context } from '../change/context.js'
 import { versionChangeIn } from '../change/versions.js'
 import type { StateDir } from '../state/state.js'
 import { isOlder } from '../state/version-record.js'
 import { objectsOfRemovedApis, warnOfDeprecatedRequests } from './removed-apis.js'
+import type { Preparation } from './round.js'
 import { backupBeforeChange, backupPathBefore } from './save-backup.js'
 
 /** Path of the backup from before the change to a version, or of the snapshot that an earlier release saved instead. Empty if there is none. */
@@ -36,14 +39,26 @@ export const examineVersionChange = async ({ baseline, session }: Context): Prom
   return (await objectsOfRemovedApis(ctx, change.to)).map((error) => error.problem)
 }
 
-/** If the file contains another version than the cluster runs, or ends what an adopted node keeps, saves a backup on this computer, unless the change continues. */
-export const beginVersionChange = async ({ baseline, session, options }: Context): Promise<void> => {
+const backupStage: Stage = {
+  id: 'backup',
+  title: 'Backup',
+  phases: [phase('backup/save', 'a backup is saved on this computer', 'cluster')],
+}
+
+/** If the file contains another version than the cluster runs, or ends what an adopted node keeps, unless that change continues. */
+export const backupBeforeVersion = ({ baseline, session }: Context): Preparation[] => {
   const change = versionChangeIn(baseline)
   const { applied, intended, cluster } = baseline
   const beginsRelease = applied !== undefined && !intended && releasedMachines(applied.cluster, cluster).length > 0
-  if (!change && beginsRelease) await backupBeforeChange(await session(), `before-${cluster.kubernetesVersion}`)
-  if (!change) return
-  options.emit({ type: 'note', level: 'info', text: `Kubernetes ${change.from} becomes ${change.to}` })
-  if (change.continues) return
-  await backupBeforeChange(await session(), `before-${change.to}`)
+  if (change ? change.continues : !beginsRelease) return []
+  const save: StepWork = {
+    observe: async () => ({ state: 'todo', reason: 'before the programs change' }),
+    run: async () => void (await backupBeforeChange(await session(), `before-${cluster.kubernetesVersion}`)),
+  }
+  return [() => ({ stages: [backupStage], work: { 'backup/save': save } })]
+}
+
+export const noteVersionChange = ({ baseline, options }: Context): void => {
+  const change = versionChangeIn(baseline)
+  if (change) options.emit({ type: 'note', level: 'info', text: `Kubernetes ${change.from} becomes ${change.to}` })
 }

@@ -10,7 +10,7 @@ import type { StepWork } from '../../steps/step.js'
 import type { Session } from '../access/session.js'
 import type { Contribution } from '../change/contribution.js'
 import { readApplied } from '../state/applied.js'
-import type { BuildOptions } from './build-options.js'
+import type { BuildOptions } from './round.js'
 
 export const registrationStage: Stage = {
   id: 'registration',

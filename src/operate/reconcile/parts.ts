@@ -1,10 +1,13 @@
 import { missingMembers } from '../../config/fixed-fields.js'
 import { keptMachines, verifiesKubelets } from '../../features/takeover/model.js'
+import { isUnfinished } from '../../features/takeover/operate/record.js'
 import { type Cluster, etcdMachines, type MachineSpec, sameMachine, topologyOf } from '../../model/cluster.js'
 import { formerBalancers, newBalancers, withBalancers } from '../access/former-balancers.js'
 import { reachedAs, type Target } from '../access/place.js'
+import type { Context } from '../change/context.js'
 import { possibleFiles, readIntended } from '../state/applied.js'
 import { clusterWithBoth, type Former, leavingBefore } from './former-machines.js'
+import type { Round, Scope } from './round.js'
 
 /** One part of a change. It ends with a complete cluster that serves users. */
 export interface Part {
@@ -82,4 +85,22 @@ export const partsOf = async (target: Target, former: Former | undefined): Promi
     { cluster: unverified(target.cluster), aim: aim || 'the nodes get the containerd and the kubelet of quorate', ...last },
     { cluster: target.cluster, aim: 'the API servers verify the kubelets' },
   ]
+}
+
+/** A round for each part. The last one has the cluster of the command. */
+export const roundsOfFile = async (
+  { target, baseline }: Context,
+  former: Former | undefined,
+  scope: Scope,
+): Promise<[Round, ...Round[]]> => {
+  const { dataLost, absent, restore, beginsAgain, addons, onAccepted } = scope
+  const parts = scope.repair ? [{ cluster: target.cluster, aim: '' }] : await partsOf(target, former)
+  // A takeover, or a change with several parts, moves functions between machines that serve.
+  const measure = scope.measure ?? (!scope.repair && (parts.some(({ aim }) => aim !== '') || isUnfinished(baseline.takeover)))
+  const rounds = parts.map((part, i): Round => {
+    const own = i === parts.length - 1 ? { dataLost, absent, restore, beginsAgain } : { goal: target.cluster }
+    const aim = [i === 0 ? scope.aim : '', part.aim].filter(Boolean).join(', ')
+    return { ...part, ...own, aim, addons, measure, onAccepted }
+  })
+  return rounds as [Round, ...Round[]]
 }

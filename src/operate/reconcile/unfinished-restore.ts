@@ -1,12 +1,16 @@
 import { replaceFile } from '../../base/atomic-file.js'
+import { agreedWithin } from '../../etcd/members.js'
 import type { CheckResult } from '../../model/check.js'
 import { problem } from '../../model/problem.js'
 import { followStages } from '../../plan/restore-phases.js'
 import { followWork, type OnRestoreStage } from '../../steps/restore.js'
+import type { Target } from '../access/place.js'
+import { withSession } from '../access/target.js'
+import type { VerbOptions } from '../options.js'
 import { type Recorded, readIntended, recordRestoreStage } from '../state/applied.js'
 import type { UnfinishedRestore } from '../state/change-record.js'
 import type { StateDir } from '../state/state.js'
-import type { BuildOptions } from './build-options.js'
+import type { BuildOptions } from './round.js'
 
 /** Records how far a restore has come, on the hosts too, because another operator must not begin a second cluster meanwhile. */
 export const recordRestore = async (target: Recorded, backup: string, stage: UnfinishedRestore['stage'] | 'done'): Promise<void> => {
@@ -30,12 +34,17 @@ export const checkRestore = async (state: StateDir): Promise<CheckResult[]> => {
   return [{ id: 'restore/complete', claim, verdict: 'False', evidence, problem: problem('restore-incomplete', { claim, evidence, next }) }]
 }
 
+/** Whether etcd has a quorum. An interrupted command may have just started its members. */
+export const hasQuorum = (target: Target, options: VerbOptions): Promise<boolean> =>
+  withSession(target, options, async ({ ctx }) => (await agreedWithin(ctx, 10_000)) !== undefined)
+
 /** Adds the missing part of an interrupted restore to another change. `serves`: whether etcd has a quorum. */
-export const withUnfinishedRestore = async (
+export const withUnfinishedRestore = async <Options extends BuildOptions>(
   target: Recorded,
-  intent: BuildOptions,
+  intent: Options,
   serves: () => Promise<boolean>,
-): Promise<BuildOptions> => {
+  { isPlan = false } = {},
+): Promise<Options> => {
   if (intent.restore) return intent
   const unfinished = (await readIntended(target.state))?.restore
   if (!unfinished) return intent
@@ -44,7 +53,7 @@ export const withUnfinishedRestore = async (
   // All previous members had stopped, so the members that respond have the restored data. Users may already depend on them.
   if (stage === 'begin' && (await serves())) {
     stage = 'follow'
-    await reached(stage)
+    if (!isPlan) await reached(stage)
   }
   return { ...intent, restore: { stages: followStages, work: followWork(reached) }, beginsAgain: stage === 'begin' }
 }

@@ -1,10 +1,14 @@
 import { existsSync } from 'node:fs'
-import type { Cluster } from '../../../model/cluster.js'
-import type { Plan, PlannedStep } from '../../../model/plan.js'
+import { type Cluster, controlPlanes } from '../../../model/cluster.js'
 import type { Target } from '../../../operate/access/place.js'
+import type { KeyEdit, Preparation, Round } from '../../../operate/reconcile/round.js'
+import type { StateDir } from '../../../operate/state/state.js'
+import { phase, type Stage } from '../../../plan/phases.js'
+import type { StepWork } from '../../../steps/step.js'
 import { encryptsSecrets } from '../../hardening/model.js'
 import { beginningWith, forgetting, isSettled, keepEncryption, makeKey, reading, writesPlain, writing } from '../pki.js'
 import { type Encryption, plain, readEncryption, unencrypted } from '../render.js'
+import { rewriteSecrets } from '../steps/rewrite-secrets.js'
 
 type Place = Pick<Target, 'cluster' | 'state'>
 
@@ -23,61 +27,55 @@ const begin = (from: Encryption, { cluster, state }: Place): Encryption => {
 const withKeys = (cluster: Cluster, { keys }: Encryption): Cluster =>
   keys.length > 0 && !encryptsSecrets(cluster) ? { ...cluster, security: { ...cluster.security, profile: 'hardened' } } : cluster
 
-/** Begins the change of keys that the file asks for, on this computer. Returns the cluster to apply first. */
-export const beginEncryption = async (target: Place): Promise<Cluster> => {
-  const from = (await readEncryption(target.state.pki)) ?? unencrypted
-  const to = begin(from, target)
-  if (to !== from) await keepEncryption(target.state.pki, to)
-  return withKeys(target.cluster, to)
+const keeping =
+  (encryption: Encryption): KeyEdit =>
+  (pki) =>
+    keepEncryption(pki, encryption)
+
+const secretsStage: Stage = {
+  id: 'secrets',
+  title: 'Encryption of Secrets',
+  phases: [phase('secrets/rewrite', 'all Secrets are written again, unchanged', 'cluster')],
+}
+
+const rewriteWork: StepWork = {
+  observe: async () => ({ state: 'todo', reason: 'some are stored in a form that the API servers will no longer read' }),
+  run: async (ctx) => {
+    const count = await rewriteSecrets(ctx, (done, total) =>
+      ctx.emit({ type: 'step.progress', step: 'secrets/rewrite', done, total, unit: 'Secrets' }),
+    )
+    ctx.emit({ type: 'note', level: 'info', text: `${count} Secrets were written again` })
+  },
+}
+
+const rewriting: Preparation = () => ({ stages: [secretsStage], work: { 'secrets/rewrite': rewriteWork } })
+
+const aimOf = (from: Encryption, to: Encryption): string => {
+  if (from.next !== undefined) return 'all API servers have the new key, and now write with it'
+  return writesPlain(to) ? 'all Secrets are decrypted' : 'all Secrets get the current key, and the API servers lose the others'
 }
 
 /**
- * Enters the next phase of features/encryption/pki.ts. All API servers must run with the current one. Returns the cluster to apply then, and what the
- * phase does; undefined at the end.
+ * Lets the rounds that apply the file begin the change of keys that it asks for, and adds a round for each further phase of
+ * features/encryption/pki.ts. These need all API servers, so without one of them, the next change continues.
  */
-export const nextPhase = async (target: Place, rewrite: () => Promise<void>): Promise<{ cluster: Cluster; aim: string } | undefined> => {
-  const { cluster, state } = target
-  const from = await readEncryption(state.pki)
-  if (!from) return undefined
-  if (isSettled(from)) {
-    if (from.rotates) await keepEncryption(state.pki, { ...from, rotates: false })
-    return undefined
+export const withKeysOfSecrets = async (ofFile: readonly Round[], state: StateDir): Promise<Round[]> => {
+  let keys = (await readEncryption(state.pki)) ?? unencrypted
+  const entering = (round: Round, next: Encryption): Round => {
+    const keyEdits = [...(round.keyEdits ?? []), ...(next === keys ? [] : [keeping(next)])]
+    keys = next
+    const cluster = withKeys(round.cluster, keys)
+    return { ...round, keyEdits, cluster, goal: round.goal ?? (cluster === round.cluster ? undefined : round.cluster) }
   }
-  if (from.next === undefined) await rewrite()
-  const to = from.next === undefined ? forgetting(from) : writing(from, from.next)
-  await keepEncryption(state.pki, to)
-  const last = writesPlain(to) ? 'no Secret is encrypted any more' : 'all Secrets have the current key, and the API servers need no other'
-  return { cluster: withKeys(cluster, to), aim: from.next === undefined ? last : 'all API servers have the new key, and now write with it' }
-}
+  const rounds = ofFile.map((round) => entering(round, begin(keys, { cluster: round.cluster, state })))
 
-const stage = { id: 'secrets', title: 'Encryption of Secrets' }
-
-const remainingWork = (from: Encryption): [id: string, title: string, reason: string][] => {
-  if (isSettled(from)) return []
-  if (writesPlain(from) && from.next === undefined)
-    return [['decrypt', 'all Secrets are decrypted', 'before the profile is removed; the API servers restart once more, one at a time']]
-  const rewrite: [string, string, string] = [
-    'rewrite',
-    'all Secrets are encrypted with the current key',
-    'each is written again, unchanged',
-  ]
-  if (from.next === undefined) return [rewrite]
-  return [['write', 'the API servers write with the new key', 'when all can read with it; they restart once more, one at a time'], rewrite]
-}
-
-/** Adds the phases that follow the steps of a plan, or precede them. */
-export const withEncryptionSteps = async (plan: Plan, target: Place): Promise<Plan> => {
-  const steps = remainingWork(begin((await readEncryption(target.state.pki)) ?? unencrypted, target)).map(
-    ([id, title, reason]): PlannedStep => ({
-      id: `${stage.id}/${id}`,
-      stage: stage.id,
-      title,
-      needs: [],
-      lane: 'any',
-      risk: id === 'rewrite' ? 'none' : 'restart',
-      state: 'todo',
-      reason,
-    }),
-  )
-  return steps.length > 0 ? { ...plan, stages: [...plan.stages, stage], steps: [...plan.steps, ...steps] } : plan
+  const { cluster, absent = [], addons, measure } = ofFile.at(-1) as Round
+  const getsKeys = controlPlanes(cluster)
+  if (getsKeys.some(({ name }) => absent.includes(name))) return rounds
+  while (!isSettled(keys)) {
+    const next = keys.next === undefined ? forgetting(keys) : writing(keys, keys.next)
+    const preparations = keys.next === undefined ? [rewriting] : []
+    rounds.push(entering({ cluster, absent, addons, measure, aim: aimOf(keys, next), preparations, getsKeys }, next))
+  }
+  return keys.rotates ? rounds.with(-1, { ...(rounds.at(-1) as Round), conclude: keeping({ ...keys, rotates: false }) }) : rounds
 }

@@ -23,14 +23,14 @@ export const examineSavedEncryption = async ({ target: { cluster, state } }: Con
 }
 
 /** Adds the keys of a backup to those of the cluster. After the restore, its Secrets are written again with the current key. */
-export const takeSavedKeys = async (context: Context, contents: Unpacked): Promise<void> => {
+export const takeSavedKeys = async (context: Context, contents: Unpacked, pki: string): Promise<void> => {
   const { cluster, state } = context.target
-  const [own, saved] = [await readEncryption(state.pki), savedIn(contents)]
+  const [own, saved] = [await readEncryption(pki), savedIn(contents)]
   const isUsed = own !== undefined || saved.keys.length > 0 || [cluster, ...context.baseline.files].some(encryptsSecrets)
   if (!isUsed) return
   const found = (await keysOnMachines(context)).flatMap(({ encryption }) => encryption ?? [])
   const newer = found.filter(({ serial }) => serial > (own?.serial ?? 0)).sort((a, b) => b.serial - a.serial)
   const onEmptyMachines = (): Encryption => (saved.keys.length > 0 || !encryptsSecrets(cluster) ? saved : beginningWith(makeKey()))
   const current = own ?? newer[0] ?? (existsSync(state.served) ? unencrypted : onEmptyMachines())
-  await keepEncryption(state.pki, [...newer, saved].reduce(alsoReading, current))
+  await keepEncryption(pki, [...newer, saved].reduce(alsoReading, current))
 }

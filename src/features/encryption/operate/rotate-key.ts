@@ -3,12 +3,11 @@ import type { ClientFigures } from '../../../model/event.js'
 import { problemError } from '../../../model/problem.js'
 import { requireRunning } from '../../../operate/access/running.js'
 import { findTarget } from '../../../operate/access/target.js'
-import type { Context } from '../../../operate/change/context.js'
 import { change } from '../../../operate/change/path.js'
 import type { ApplyOptions } from '../../../operate/options.js'
-import { outcomeOfApply, proposalToApply } from '../../../operate/reconcile/applying.js'
+import { applying } from '../../../operate/reconcile/applying.js'
 import { withoutOtherEdits } from '../../../operate/reconcile/other-edits.js'
-import { type ApplyResult, reconcile } from '../../../operate/reconcile/reconcile.js'
+import type { KeyEdit } from '../../../operate/reconcile/round.js'
 import { encryptsSecrets, hasOwnEncryption } from '../../hardening/model.js'
 import { keepEncryption, makeKey, reading } from '../pki.js'
 import { readEncryption } from '../render.js'
@@ -30,21 +29,18 @@ export const rotateKey = async (file: string | undefined, options: ApplyOptions)
   const target = await withoutOtherEdits(await findTarget(file, options.emit), options.emit)
   const { cluster, state } = target
   await requireRunning(target, 'secrets rotate-key NAME')
-  const run = async (context: Context<ApplyOptions>): Promise<ApplyResult> => {
-    const from = await readEncryption(state.pki)
-    if (!from || !encryptsSecrets(cluster)) {
+  const from = encryptsSecrets(cluster) ? await readEncryption(state.pki) : undefined
+  const isBegun = from?.rotates === true || from?.next !== undefined
+  const edit: KeyEdit = async (pki) => {
+    const keys = encryptsSecrets(cluster) ? await readEncryption(pki) : undefined
+    if (!keys) {
       const reason = hasOwnEncryption(cluster) ? 'it uses your own encryption-provider-config' : 'it does not have the hardened profile'
       throw problemError('secrets-not-encrypted', { cluster: cluster.name, reason })
     }
-    const isBegun = from.rotates === true || from.next !== undefined
-    const text = isBegun ? 'continues the change of the key that was interrupted' : 'all API servers get the new key, only for reading'
-    options.emit({ type: 'note', level: 'info', text })
-    await keepEncryption(state.pki, { ...(isBegun ? from : reading(from, makeKey())), rotates: true })
-    return reconcile(context, { measure: true })
+    await keepEncryption(pki, { ...(keys.rotates || keys.next !== undefined ? keys : reading(keys, makeKey())), rotates: true })
   }
-  const before = await readEncryption(state.pki)
-  const needsHealth = encryptsSecrets(cluster) && !before?.rotates && before?.next === undefined
-  const command = { ...proposalToApply({ file, needsHealth }), verb: 'secrets rotate-key', run, outcomeOf: outcomeOfApply }
+  const aim = isBegun ? 'continues the change of the key that was interrupted' : 'all API servers get the new key, only for reading'
+  const command = applying('secrets rotate-key', { file, needsHealth: encryptsSecrets(cluster) && !isBegun }, { edit, aim, measure: true })
   const { ms, clients = [], checks } = await change(command, target, options)
   return { cluster: cluster.name, key: (await readEncryption(state.pki))?.forms[0] ?? '', ms, clients, checks }
 }

@@ -7,11 +7,13 @@ import { unpack } from '../../../backup/unpack.js'
 import { besideOf, removeAbandoned } from '../../../base/atomic-file.js'
 import type { Bundle } from '../../../bundle/ensure.js'
 import type { Session } from '../../../operate/access/session.js'
-import { asStage } from '../../../operate/change/stages.js'
+import type { Context } from '../../../operate/change/context.js'
+import type { Preparation } from '../../../operate/reconcile/round.js'
 import { backupBeforeChange } from '../../../operate/reconcile/save-backup.js'
 import { stateRoot } from '../../../operate/state/state.js'
 import type { StepWork } from '../../../steps/step.js'
-import { keepTakeover, readTakeover } from './record.js'
+import { backupStage } from '../plan.js'
+import { keepTakeover, type Takeover } from './record.js'
 
 /** Reads the backup again, and starts an etcd with it on this computer. */
 const prove = async ({ state, ctx: { signal } }: Session, path: string, { binaries }: Bundle): Promise<void> => {
@@ -26,26 +28,23 @@ const prove = async ({ state, ctx: { signal } }: Session, path: string, { binari
   }
 }
 
-/**
- * Saves and proves a backup before the first change of an adopted cluster. A takeover that continues keeps that backup. Throws
- * backup-not-proven and the errors of `saveBackup`.
- */
-export const backUpBeforeTakeover = async (session: Session, bundle: () => Promise<Bundle>): Promise<void> => {
-  const takeover = await readTakeover(session.state)
-  if (!takeover || takeover.backup !== undefined) return
-  const { emit } = session.ctx
-  const programs = await bundle()
-  const backup = await asStage(emit, 'backup', 'Backup', async () => {
-    const path = await backupBeforeChange(session, 'before-takeover')
-    await prove(session, path, programs)
-    return path
-  })
+/** Throws backup-not-proven and the errors of `saveBackup`. */
+const saveAndProve = async (session: Session, takeover: Takeover, programs: Bundle): Promise<void> => {
+  const backup = await backupBeforeChange(session, 'before-takeover')
+  await prove(session, backup, programs)
   await keepTakeover(session.state, { ...takeover, backup })
-  emit({ type: 'note', level: 'info', text: `backup from before the takeover, tested with etcd: ${backup}` })
+  session.ctx.emit({ type: 'note', level: 'info', text: `backup from before the takeover, tested with etcd: ${backup}` })
 }
 
-/** Shows the backup in a plan. It is saved before the change is recorded on the hosts, so a run finds it done, unless it is a restore. */
-export const backupWork = ({ state }: Session): StepWork => ({
-  observe: async () => ((await readTakeover(state))?.backup ? { state: 'done' } : { state: 'todo', reason: 'before the first change' }),
-  run: async () => {},
-})
+/** Before the first change of an adopted cluster. A takeover that continues keeps that backup. A restore needs none: it replaces the data. */
+export const backupBeforeTakeover = ({ baseline: { takeover, intended } }: Context): Preparation[] => {
+  if (!takeover || takeover.backup !== undefined || intended?.restore) return []
+  const preparation: Preparation = (session, bundle) => {
+    const save: StepWork = {
+      observe: async () => ({ state: 'todo', reason: 'before the first change' }),
+      run: async () => saveAndProve(session, takeover, await bundle()),
+    }
+    return { stages: [backupStage], work: { 'takeover/backup': save } }
+  }
+  return [preparation]
+}

@@ -14,7 +14,6 @@ import { withKubernetesService, withoutSpareSlice } from '../steps/kubernetes-se
 import { setOwnersFilesAside } from '../steps/owners-files.js'
 import { removeFormerProxyRules } from '../steps/proxy-rules.js'
 import { readyPodsWork } from '../steps/ready-pods.js'
-import { backupWork } from './backup.js'
 import { keepTakeover, readTakeover, type Takeover } from './record.js'
 
 /** A machine with another address is another host, which the owner never had. */
@@ -60,7 +59,6 @@ export const takeoverOfKubeadm = async (session: Session): Promise<Contribution>
       'cluster/objects': withoutSpareSlice,
     },
     work: {
-      'takeover/backup': backupWork(session),
       'takeover/names': serveNewNames,
       'takeover/files': setOwnersFilesAside,
       'takeover/balancers': takeOverBalancers,

@@ -106,7 +106,7 @@ export const update = async (
   parseProbes(options.probes)
   const target = await findCluster(file, component, options)
   const proposal = proposalToUpdate(component)
-  const run = async (context: Context<UpdateOptions>): Promise<Omit<Updated, 'ms'>> => {
+  const run = async (context: Context<UpdateOptions>, plan: Plan | undefined): Promise<Omit<Updated, 'ms'>> => {
     const [session, found] = await Promise.all([context.session(), proposal.find(context)])
     const result = { cluster: session.cluster.name, component, updates: found.machines }
     if (found.machines.length === 0) return { ...result, clients: [], checks: [] }
@@ -115,7 +115,7 @@ export const update = async (
       checks = results
     })
     if (found.prepare) await asStage(options.emit, 'prepare', 'Preparation', found.prepare)
-    const { clients } = await whileMeasuring(session, target.lab, () => runTree(session, treeOf(component, found, claims)), {
+    const { clients } = await whileMeasuring(session, target.lab, () => runTree(session, treeOf(component, found, claims), plan), {
       probes: options.probes,
     })
     return { ...result, clients, checks }
