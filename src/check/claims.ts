@@ -16,13 +16,13 @@ import { leaseClaims } from './leases.js'
 import { loadBalancerClaims } from './load-balancer.js'
 import { machineClaims } from './machines.js'
 import { nodeClaims } from './nodes.js'
+import { featureClaims } from './of-features.js'
 import { serviceClaims } from './services.js'
 import { startupClaims } from './startup.js'
 import { entryClaims } from './virtual-ip.js'
 import { workloadClaims } from './workload.js'
 
-/** Everything that `check` examines, from machines to the user's view. */
-export const claims: readonly Claim[] = [
+const ordered: readonly Claim[] = [
   ...machineClaims,
   ...etcdClaims,
   ...controlPlaneClaims,
@@ -42,6 +42,9 @@ export const claims: readonly Claim[] = [
   ...apiWorkClaims,
   ...backupClaims,
 ]
+
+/** Everything that `check` examines, from machines to the user's view. Those of a feature come last, unless they have a place above. */
+export const claims: readonly Claim[] = [...new Set([...ordered, ...featureClaims])]
 
 export const claimsOf = (cluster: Cluster): Claim[] => claims.filter((one) => one.applies(cluster) && !lackOf(one.requires, cluster))
 

@@ -1,7 +1,7 @@
 import type { CheckResult } from '../model/check.js'
 import { contextOf, join, type ObserveOptions } from '../observe/cluster-facts.js'
 import { openConnections } from '../observe/connections.js'
-import { lookAt, type Part, type PartContext, type Sight } from '../observe/parts.js'
+import { lookAt, ofFeatureParts, type Part, type PartContext, type Sight } from '../observe/parts.js'
 import type { Claim } from './claim.js'
 import { necessaryClaimsOf } from './claims.js'
 
@@ -50,10 +50,10 @@ const spacing: Readonly<Record<Part, number>> = {
   permissions: 10,
   objects: 10,
   web: 2,
-  hosted: 1,
   entries: 10,
   balancers: 2,
   machines: 5,
+  ...ofFeatureParts('spacing'),
 }
 
 /** All claims must have held within this time before the last one did. */

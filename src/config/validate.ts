@@ -1,7 +1,5 @@
-import { addonCharts, addonManifests, policiesNeedRouted } from '../features/addons/config.js'
-import { endpointIsFree, hostedMembers, hostedNetwork, hostedService, hostIsAvailable, nodePorts } from '../features/hosted/config.js'
-import { metricsPossible } from '../features/metrics/config.js'
 import type { Finding } from './finding.js'
+import { featureRules } from './of-features.js'
 import { machineAddresses, uniqueAddresses } from './rules/addresses.js'
 import { balancerAddresses, balancerHasUse, oddBalancers, someBalancer } from './rules/balancers.js'
 import { kubeletSettings, kubeProxySettings } from './rules/components.js'
@@ -62,12 +60,10 @@ const rules: readonly Rule[] = [
   ...[zonesComplete, severalZones, kindsSpread, membersSpread, balancersSpread],
   ...[addressPools, dnsReplicas, labGateway],
   ...[registries, proxy, firewallPorts],
-  ...[nodePorts, hostedMembers, hostedService, endpointIsFree, hostedNetwork, hostIsAvailable],
+  ...featureRules,
   ...[etcdEndpoints, etcdPrefix, etcdFiles, backupPossible, backupCredentials, networkManifest, sshFiles, settingFiles],
   hardenedProfile,
   keptParts,
-  metricsPossible,
-  ...[addonManifests, addonCharts, policiesNeedRouted],
   knownVersion,
 ]
 

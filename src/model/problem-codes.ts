@@ -1,9 +1,6 @@
-/**
- * All problems by name, with the code that users see. Source code uses the name; the terminal, JSON and reports show the code. Codes never
- * change and are never reused. The texts are in model/codes/ and features/, and are loaded only when a problem is shown.
- */
+// Made by scripts/generate-docs. Do not edit.
+/** The code of each problem, without the texts, which are loaded only when a problem is shown. */
 export const problemCodes = {
-  // Q1: the cluster file
   'invalid-yaml': 'Q1001',
   'duplicate-field': 'Q1002',
   'unknown-field': 'Q1003',
@@ -82,7 +79,6 @@ export const problemCodes = {
   'even-balancers': 'Q1672',
   'balancer-majority-in-one-zone': 'Q1673',
   'balancer-node-id-unusable': 'Q1674',
-  'metrics-not-possible': 'Q1790',
   'invalid-address-range': 'Q1701',
   'pool-holds-used-addresses': 'Q1702',
   'pool-outside-subnet': 'Q1703',
@@ -105,11 +101,12 @@ export const problemCodes = {
   'invalid-registry': 'Q1760',
   'invalid-proxy': 'Q1761',
   'invalid-firewall-port': 'Q1762',
-  'profile-needs-machines': 'Q1780',
-  'profile-partly-replaced': 'Q1781',
   'chart-source-unclear': 'Q1770',
   'addon-repeated': 'Q1771',
   'policies-need-routed': 'Q1772',
+  'profile-needs-machines': 'Q1780',
+  'profile-partly-replaced': 'Q1781',
+  'metrics-not-possible': 'Q1790',
   'invalid-etcd-endpoint': 'Q1801',
   'unreadable-referenced-file': 'Q1802',
   'duplicate-etcd-endpoint': 'Q1803',
@@ -117,8 +114,6 @@ export const problemCodes = {
   'invalid-etcd-prefix': 'Q1805',
   'unknown-kubernetes-version': 'Q1901',
   'former-timing-profile': 'Q1902',
-
-  // Q2: the bundle and images
   'go-missing': 'Q2001',
   'build-failed': 'Q2002',
   'cache-disk-full': 'Q2003',
@@ -148,8 +143,6 @@ export const problemCodes = {
   'image-in-use': 'Q2510',
   'image-store-damaged': 'Q2511',
   'lab-cannot-pull': 'Q2512',
-
-  // Q3: machines and the lab
   'addon-needs-go': 'Q2801',
   'command-failed': 'Q3001',
   'command-timed-out': 'Q3002',
@@ -179,11 +172,9 @@ export const problemCodes = {
   'other-lab-running': 'Q3512',
   'memory-too-small': 'Q3513',
   'lab-has-one-subnet': 'Q3514',
-
-  // Q4: changes, and the command line
   'unexpected-step-error': 'Q4001',
   'cluster-locked': 'Q4002',
-  interrupted: 'Q4003',
+  'interrupted': 'Q4003',
   'steps-failed': 'Q4004',
   'cluster-locked-by-unknown': 'Q4005',
   'machine-disk-too-small': 'Q4011',
@@ -225,9 +216,6 @@ export const problemCodes = {
   'saved-record-too-new': 'Q4053',
   'saved-record-damaged': 'Q4054',
   'service-in-use': 'Q4060',
-  'virtual-ip-manager-in-use': 'Q4640',
-  'update-needs-majority': 'Q4641',
-  'metrics-not-served': 'Q4661',
   'address-on-no-interface': 'Q4061',
   'host-lock-lost': 'Q4062',
   'field-cannot-change': 'Q4063',
@@ -390,6 +378,9 @@ export const problemCodes = {
   'policy-takes-effect': 'Q4546',
   'too-few-balancers-stay': 'Q4610',
   'balancer-members-stuck': 'Q4611',
+  'virtual-ip-manager-in-use': 'Q4640',
+  'update-needs-majority': 'Q4641',
+  'metrics-not-served': 'Q4661',
   'unknown-command': 'Q4901',
   'unknown-flag': 'Q4902',
   'invalid-usage': 'Q4903',
@@ -400,8 +391,6 @@ export const problemCodes = {
   'file-edited-meanwhile': 'Q4908',
   'unknown-cluster': 'Q4909',
   'unexpected-error': 'Q4999',
-
-  // Q5: checks of a live cluster
   'check-not-observed': 'Q5001',
   'etcd-members-differ': 'Q5101',
   'etcd-without-agreed-leader': 'Q5102',
@@ -465,8 +454,6 @@ export const problemCodes = {
   'machine-would-not-start': 'Q5954',
   'program-differs-from-files': 'Q5955',
   'backup-overdue': 'Q5961',
-
-  // Q6: drills
   'unknown-fault': 'Q6001',
   'fault-preparation-failed': 'Q6010',
   'fault-injection-failed': 'Q6011',
@@ -490,8 +477,6 @@ export const problemCodes = {
   'record-damaged': 'Q6902',
   'record-version-unsupported': 'Q6903',
   'record-not-written': 'Q6904',
-
-  // Q7: clients and keys
   'authorities-damaged': 'Q7001',
   'keys-not-written': 'Q7002',
   'authority-expired': 'Q7003',
@@ -529,6 +514,10 @@ export const problemCodes = {
   'lock-store-unsupported': 'Q7905',
   'status-file-not-written': 'Q7906',
   'lock-store-unreachable': 'Q7907',
+  'doctor-path-unreadable': 'Q8001',
+  'doctor-input-too-large': 'Q8002',
+  'doctor-examined-nothing': 'Q8003',
+  'unknown-doctor-rule': 'Q8004',
   'balancer-not-replaceable': 'Q8201',
   'balancer-hand-over-taken-back': 'Q8202',
   'balancer-hand-over-unfinished': 'Q8203',
@@ -540,10 +529,8 @@ export const problemCodes = {
   'host-not-surveyed': 'Q8306',
   'kubeconfig-not-usable': 'Q8307',
   'host-key-unknown-behind-jump': 'Q8308',
-  'doctor-path-unreadable': 'Q8001',
-  'doctor-input-too-large': 'Q8002',
-  'doctor-examined-nothing': 'Q8003',
-  'unknown-doctor-rule': 'Q8004',
+  'backup-of-observed-cluster': 'Q8401',
+  'backup-without-keys': 'Q8402',
   'takeover-obstacle': 'Q8501',
   'takeover-refused': 'Q8502',
   'cluster-name-taken': 'Q8503',
@@ -556,9 +543,6 @@ export const problemCodes = {
   'pods-cannot-reach-endpoint': 'Q8620',
   'pods-not-ready-again': 'Q8621',
   'test-objects-rejected': 'Q8622',
-  'backup-of-observed-cluster': 'Q8401',
-  'backup-without-keys': 'Q8402',
 } as const
 
-/** The name of a problem, for example `cluster-locked`. */
 export type ProblemName = keyof typeof problemCodes

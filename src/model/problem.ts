@@ -31,8 +31,11 @@ export interface CodeEntry {
   exit: 1 | 2 | 4 | 5
 }
 
-/** The texts of one area. The compiler rejects names that are not in model/problem-codes.ts. */
-export type CodeEntries = Partial<Record<ProblemName, CodeEntry>>
+/**
+ * The problems of one area, by code and name: 'Q4002 cluster-locked'. Source code uses the name; the terminal, JSON and reports show the code.
+ * Codes never change and are never reused.
+ */
+export type CodeEntries = Record<`Q${number} ${string}`, CodeEntry>
 
 /** Thrown if work cannot continue. Contains the problem, and the cause if there was another error. */
 export class ProblemError extends Error {

@@ -1,7 +1,9 @@
-import type { HostedFacts } from '../features/hosted/observe.js'
 import type { NameFacts } from './endpoint-name.js'
 
-/** Facts that claims need in addition to `Observed`: observations from inside the cluster. Absent = not requested, or no response. */
+/**
+ * Facts that claims need in addition to `Observed`: observations from inside the cluster. Absent = not requested, or no response. A feature
+ * declares further members in its observe.ts.
+ */
 export interface Live {
   /** Addresses behind the Service `kubernetes`, through which pods reach the API. */
   apiAddresses?: string[]
@@ -38,8 +40,6 @@ export interface Live {
   endpointName?: NameFacts
   /** The web server with an address from the pool, requested from outside the cluster. */
   web?: WebAnswer
-  /** The pods of a hosted control plane, as its host cluster reports. */
-  hosted?: HostedFacts
 }
 
 /** The lists are absent if the machine does not respond. */

@@ -6,7 +6,6 @@ import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import { unreadyAddons } from '../features/addons/observe.js'
 import { metallbNamespace } from '../features/addons/render/metallb.js'
-import { observeHosted } from '../features/hosted/observe.js'
 import type { Fleet } from '../machine/fleet.js'
 import { type Cluster, controlPlanes, entryAddresses, etcdMachines, hasVirtualIp, nodes } from '../model/cluster.js'
 import { withLogins } from '../model/condition.js'
@@ -29,6 +28,7 @@ import type { Live, ServedCertificate } from './live.js'
 import { observeMachine } from './machine-facts.js'
 import { askNodeServices } from './node-services.js'
 import { leaseFactsOf, nodeFactsOf, podFactsOf } from './objects.js'
+import { featureParts } from './of-features.js'
 import { askProbes, isProbe, probedMachines } from './probes.js'
 import { isTimeout, networkPolicyIn, testPodRefusal } from './restrictions.js'
 import { observeStartup } from './startup.js'
@@ -63,7 +63,7 @@ export type Part =
   | 'objects'
   | 'web'
   | 'entries'
-  | 'hosted'
+  | keyof typeof featureParts
 
 export interface PartContext {
   cluster: Cluster
@@ -79,6 +79,19 @@ export interface PartContext {
 
 /** The fields of one part. */
 export type Sight = Partial<Omit<Observed, 'v' | 'cluster' | 'at'>> & Live
+
+/** A part that a feature defines. */
+export interface FeaturePart {
+  look(ctx: PartContext): Promise<Sight>
+  /** Interval while a change waits for claims, in base intervals (check/wait.ts). */
+  spacing: number
+  /** Interval of the watcher (operate/watch/facts.ts). */
+  watchEveryMs: number
+}
+
+/** One member of each such part, for the tables that have a row for every part. */
+export const ofFeatureParts = <Member extends keyof FeaturePart>(member: Member): Record<keyof typeof featureParts, FeaturePart[Member]> =>
+  Object.fromEntries(Object.entries<FeaturePart>(featureParts).map(([name, part]) => [name, part[member]])) as never
 
 const callOf = ({ deadlineMs, signal }: PartContext) => ({ deadlineMs, ...(signal ? { signal } : {}) })
 
@@ -149,6 +162,7 @@ const policyBehind = async (ctx: PartContext, field: 'testPolicy' | 'dnsPolicy',
 
 /** Observes each part. Throws only if nothing of the part could be observed. */
 export const parts: Readonly<Record<Part, (ctx: PartContext) => Promise<Sight>>> = {
+  ...ofFeatureParts('look'),
   machines: async (ctx) => ({
     machines: await Promise.all(
       withLogins(ctx.cluster).machines.map((m) =>
@@ -291,10 +305,6 @@ export const parts: Readonly<Record<Part, (ctx: PartContext) => Promise<Sight>>>
     const machineOf = new Map((await serverCertificates(ctx)).map(({ machine, peer }) => [peer.serialNumber, machine]))
     const machine = (name: string) => ctx.fleet.machine(name)
     return { entries: await askEntries(ctx.cluster, machine, (serial) => machineOf.get(serial), ctx.signal ? { signal: ctx.signal } : {}) }
-  },
-  hosted: async (ctx) => {
-    if (!ctx.connections.host) throw new Error('there are no keys of the host cluster on this computer')
-    return { hosted: await observeHosted(ctx.cluster, ctx.connections.host, callOf(ctx)) }
   },
   web: async (ctx) => {
     const web = await ctx.connections.anyServer.ask(

@@ -1,7 +1,5 @@
-/**
- * The phases of all trees. A dependency on a phase that is not part of a run counts as met, so a misspelt name would remove the dependency
- * without an error. This list makes it a type error. A test verifies that each id is defined by a tree.
- */
+// Made by scripts/generate-docs. Do not edit.
+/** The ids in calls of `phase`. A dependency on a phase outside of the run counts as met, so a misspelt one must not compile. */
 export const phaseIds = [
   'addons/built-in',
   'addons/charts',

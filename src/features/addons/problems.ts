@@ -1,7 +1,7 @@
 import type { CodeEntries } from '../../model/problem.js'
 
 export const addonCodes = {
-  'chart-source-unclear': {
+  'Q1770 chart-source-unclear': {
     title: 'A chart has no clear source',
     message: 'the chart of {name} cannot be found: {reason}',
     remedy: 'write chart, repository and version, or only path',
@@ -10,14 +10,14 @@ a repository that you added to helm (chart: REPO/NAME and version), or from this
 exact, so that the same file always installs the same chart.`,
     exit: 2,
   },
-  'addon-repeated': {
+  'Q1771 addon-repeated': {
     title: 'An add-on is in the file twice',
     message: '{of} appears twice in spec.addons',
     remedy: 'remove or rename one of them',
     explain: 'Each would replace the other at every change. Objects count as the same if API group, kind, namespace and name are the same.',
     exit: 2,
   },
-  'policies-need-routed': {
+  'Q1772 policies-need-routed': {
     title: 'The add-on for NetworkPolicies needs the plugin routed',
     message: 'spec.addons.networkPolicies is only for the network plugin routed',
     remedy: 'remove spec.addons.networkPolicies, and let your network plugin enforce the policies',
@@ -25,7 +25,7 @@ exact, so that the same file always installs the same chart.`,
 suits your plugin, list its manifest in spec.addons.manifests.`,
     exit: 2,
   },
-  'addon-needs-go': {
+  'Q2801 addon-needs-go': {
     title: 'An add-on has to be compiled',
     message: 'quorate compiles {names} from Go modules, and this computer has no Go 1.21 or newer',
     remedy: 'install Go (https://go.dev/dl/), import a bundle from a computer that has it, or use the chart in spec.addons.charts',
@@ -33,7 +33,7 @@ suits your plugin, list its manifest in spec.addons.manifests.`,
 of their official images. The other programs still come from their releases.`,
     exit: 2,
   },
-  'addon-not-applied': {
+  'Q4540 addon-not-applied': {
     title: 'An object of an add-on was not applied',
     message: '{of} was not applied: {reason}',
     remedy: 'correct the cause, then run {apply}',
@@ -42,7 +42,7 @@ spec.addons.timeoutSeconds if a kind or a namespace does not exist yet, or a web
 machines does not depend on add-ons.`,
     exit: 1,
   },
-  'addon-not-ready': {
+  'Q4541 addon-not-ready': {
     title: 'An add-on did not become ready',
     message: 'not ready after {seconds} s: {reasons}',
     remedy: 'find the cause with quorate kubectl -- get events -A, correct it, then run {apply}',
@@ -50,14 +50,14 @@ machines does not depend on add-ons.`,
 spec.addons.timeoutSeconds. The change of the machines does not depend on add-ons.`,
     exit: 1,
   },
-  'helm-missing': {
+  'Q4542 helm-missing': {
     title: 'helm is not installed',
     message: 'the release {release} has to change, and this computer has no program helm',
     remedy: 'install helm (https://helm.sh/docs/intro/install/), then run {apply}',
     explain: 'quorate runs the helm in your PATH, with your repositories and logins. It needs helm only if a release has to change.',
     exit: 1,
   },
-  'helm-failed': {
+  'Q4543 helm-failed': {
     title: 'helm has failed',
     message: 'helm {verb} of {release} has failed: {said}',
     remedy: 'correct the cause, then run {apply}',
@@ -66,7 +66,7 @@ version and values in the cluster file. If the release only needs longer, raise 
 the machines does not depend on add-ons.`,
     exit: 1,
   },
-  'addon-removal-loses': {
+  'Q4544 addon-removal-loses': {
     title: 'The removal of an add-on would lose something',
     message: '{application} is no longer in spec.addons, and deleting it would lose {what}',
     remedy: 'put it back, or add --accept-loss. To keep it: {keep}',
@@ -75,7 +75,7 @@ kinds that are known to hold no data. Volumes, CustomResourceDefinitions and cus
 a namespace, ConfigMap or Secret in which others have stored something, and for what may be the network plugin.`,
     exit: 1,
   },
-  'kernel-without-queue': {
+  'Q4545 kernel-without-queue': {
     title: 'The kernel cannot enforce NetworkPolicies',
     message: 'spec.addons.networkPolicies needs the statement queue of nftables, which the kernel {kernel} of {of} lacks',
     remedy: 'run there: sudo modprobe nft_queue. If that fails, boot a kernel with CONFIG_NFT_QUEUE, or remove spec.addons.networkPolicies',
@@ -84,7 +84,7 @@ effect. The kernels of Debian and Ubuntu have the module nft_queue. After an upg
 to load it. The machines of a lab use the kernel of this computer.`,
     exit: 1,
   },
-  'policy-takes-effect': {
+  'Q4546 policy-takes-effect': {
     title: 'A NetworkPolicy would take effect',
     message: '{application} has had no effect so far. With spec.addons.networkPolicies, it drops the connections that it does not allow',
     remedy: 'read it: quorate kubectl -- describe networkpolicy -n {namespace} {name}. Then correct or delete it, or add --accept-loss',
@@ -92,7 +92,7 @@ to load it. The machines of a lab use the kernel of this computer.`,
 needs, such as to DNS. Charts often bring policies of their own. Connections that are open stay open.`,
     exit: 1,
   },
-  'addon-down': {
+  'Q5224 addon-down': {
     title: 'An add-on is not ready',
     message: '{evidence}',
     remedy: 'find the cause with quorate kubectl -- describe; {apply} restores objects that were deleted',

@@ -2,7 +2,7 @@ import type { CodeEntries } from '../../model/problem.js'
 
 /** The keys of Secrets. */
 export const encryptionCodes = {
-  'encryption-change-unsafe': {
+  'Q4522 encryption-change-unsafe': {
     title: 'Data would become unreadable',
     message: 'with the new encryption configuration, {reason}',
     remedy: '{next}',
@@ -15,7 +15,7 @@ API servers restart one after another, so change the provider or key in separate
   4. Remove the previous one. If only identity is left, you can remove the file.`,
     exit: 2,
   },
-  'encryption-keys-outdated': {
+  'Q7101 encryption-keys-outdated': {
     title: 'Outdated keys for Secrets',
     message: 'this control plane has newer keys for Secrets than {path}; nothing was changed',
     remedy: 'fetch them: quorate adopt {address}',
@@ -23,7 +23,7 @@ API servers restart one after another, so change the provider or key in separate
 servers could not read the stored Secrets. For a lab, copy /etc/kubernetes/encryption-keys.json from the machine.`,
     exit: 1,
   },
-  'encryption-keys-missing': {
+  'Q7102 encryption-keys-missing': {
     title: 'Keys for Secrets missing',
     message: 'the cluster encrypts its Secrets, and {path} does not exist; nothing was changed',
     remedy: 'fetch the keys from a control plane with quorate adopt USER@HOST, or restore a backup',
@@ -31,7 +31,7 @@ servers could not read the stored Secrets. For a lab, copy /etc/kubernetes/encry
 so does each backup.`,
     exit: 1,
   },
-  'encryption-keys-in-use': {
+  'Q7103 encryption-keys-in-use': {
     title: "Secrets need quorate's keys",
     message:
       'Secrets are encrypted with the keys of the hardened profile, which your encryption-provider-config lacks; nothing was changed',
@@ -39,7 +39,7 @@ so does each backup.`,
     explain: "An API server has one configuration for encryption. With yours, it could not read what it has written with quorate's.",
     exit: 1,
   },
-  'own-encryption-in-use': {
+  'Q7104 own-encryption-in-use': {
     title: 'Secrets need your keys',
     message: 'the hardened profile would replace your encryption-provider-config ({where}); nothing was changed',
     remedy: 'keep your flag encryption-provider-config in the cluster file; the profile then leaves the encryption to you',
@@ -48,7 +48,7 @@ the provider identity first in your configuration, write all Secrets again, and 
 profile. Then add the profile.`,
     exit: 1,
   },
-  'secret-not-rewritten': {
+  'Q7105 secret-not-rewritten': {
     title: 'A Secret cannot be written again',
     message: 'the Secret {secret} could not be written again: {reason}',
     remedy: 'remove the cause, often an admission webhook or policy, and run the same command again',
@@ -56,21 +56,21 @@ profile. Then add the profile.`,
 stays readable.`,
     exit: 1,
   },
-  'secrets-not-encrypted': {
+  'Q7106 secrets-not-encrypted': {
     title: 'No key to replace',
     message: 'quorate has no key for the Secrets of {cluster}, because {reason}',
     remedy: 'to encrypt them with a key of the profile, set spec.security.profile to hardened and run {apply}',
     explain: 'quorate replaces only the key of the hardened profile. It never changes your own encryption-provider-config.',
     exit: 1,
   },
-  'keys-changed-during-backup': {
+  'Q7107 keys-changed-during-backup': {
     title: 'Keys changed during a backup',
     message: 'the keys for Secrets changed while the backup was made, so it was not saved',
     remedy: 'create the backup again when the other command has ended',
     explain: 'A backup must contain the keys of all Secrets in its snapshot.',
     exit: 1,
   },
-  'snapshot-key-unknown': {
+  'Q7108 snapshot-key-unknown': {
     title: 'Key of a snapshot unknown',
     message: 'Secrets in {name} are encrypted with the key {key}, which this computer does not have; nothing was changed',
     remedy: 'restore it from a computer that operated the cluster at that time, or restore a backup',

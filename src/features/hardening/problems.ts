@@ -2,7 +2,7 @@ import type { CodeEntries } from '../../model/problem.js'
 
 /** The hardened profile. */
 export const hardeningCodes = {
-  'profile-needs-machines': {
+  'Q1780 profile-needs-machines': {
     title: 'No hardened profile for a hosted control plane',
     message: 'the hardened profile needs control planes on machines, and this one is hosted',
     remedy: 'remove spec.security.profile, and set the flags that you need in spec.controlPlane',
@@ -10,14 +10,14 @@ export const hardeningCodes = {
 a hosted control plane can do neither. Their host cluster can have the profile.`,
     exit: 2,
   },
-  'profile-partly-replaced': {
+  'Q1781 profile-partly-replaced': {
     title: 'A flag replaces a part of the hardened profile',
     message: 'your flag {flag} of the API server replaces {what} of the hardened profile',
     remedy: 'make sure that your setting protects the cluster as well, or remove the flag',
     explain: 'Your own flags always win. The other parts of the profile still apply.',
     exit: 2,
   },
-  'external-ips-frozen': {
+  'Q7109 external-ips-frozen': {
     title: 'Services with externalIPs',
     message: 'with the hardened profile, {names} keep their externalIPs, but cannot get others or be created again',
     remedy: 'use the type LoadBalancer, or add the flag disable-admission-plugins: DenyServiceExternalIPs for the API server',

@@ -2,6 +2,7 @@ import type { Cluster } from '../../model/cluster.js'
 import type { PodFacts } from '../../model/observed.js'
 import type { FirstAnswer } from '../../observe/first-answer.js'
 import { podFactsOf } from '../../observe/objects.js'
+import type { FeaturePart } from '../../observe/parts.js'
 import { type HostedComponent, hostedNamespace } from './render/names.js'
 
 /** The hosted control plane, as its host cluster reports it. */
@@ -11,6 +12,12 @@ export interface HostedFacts {
   budgets: string[]
   /** Addresses of its Service of type LoadBalancer. */
   addresses: string[]
+}
+
+declare module '../../observe/live.js' {
+  interface Live {
+    hosted?: HostedFacts
+  }
 }
 
 interface Service {
@@ -41,3 +48,14 @@ export const observeHosted = async (
     }
   }, options.signal)
 }
+
+export const hostedParts = {
+  hosted: {
+    look: async (ctx) => {
+      if (!ctx.connections.host) throw new Error('there are no keys of the host cluster on this computer')
+      return { hosted: await observeHosted(ctx.cluster, ctx.connections.host, ctx) }
+    },
+    spacing: 1,
+    watchEveryMs: 15_000,
+  },
+} satisfies Record<string, FeaturePart>

@@ -2,7 +2,7 @@ import type { CodeEntries } from '../../model/problem.js'
 
 /** A control plane that runs in another cluster, and its ports on the nodes. */
 export const hostedCodes = {
-  'host-cluster-file-invalid': {
+  'Q1651 host-cluster-file-invalid': {
     title: 'Invalid host cluster',
     message: 'cannot use the host cluster file {file}: {reason}',
     remedy: 'quorate config validate {file}',
@@ -11,7 +11,7 @@ relative to this file. The host cluster file must be valid, because its machines
 clients reach this cluster.`,
     exit: 2,
   },
-  'host-cluster-is-hosted': {
+  'Q1652 host-cluster-is-hosted': {
     title: 'Host cluster is itself hosted',
     message: 'the host cluster in {file} has a hosted control plane itself',
     remedy: 'choose a host cluster whose control plane runs on its own machines',
@@ -19,7 +19,7 @@ clients reach this cluster.`,
 of the chain, and none could restart without the one below.`,
     exit: 2,
   },
-  'role-unused-when-hosted': {
+  'Q1653 role-unused-when-hosted': {
     title: 'Role not available with a hosted control plane',
     message: '{name} has the role {role}, but the control plane of this cluster is hosted',
     remedy: 'remove the role {role} from {name}, or remove spec.controlPlane',
@@ -27,7 +27,7 @@ of the chain, and none could restart without the one below.`,
 API through its own proxy, so there are no balancers.`,
     exit: 2,
   },
-  'balancer-unsupported-when-hosted': {
+  'Q1654 balancer-unsupported-when-hosted': {
     title: 'Balancer not available with a hosted control plane',
     message: 'the balancer is {found}, but a hosted control plane requires node-local',
     remedy: 'set spec.balancer to node-local, or remove it',
@@ -35,14 +35,14 @@ API through its own proxy, so there are no balancers.`,
 them and uses those that are ready.`,
     exit: 2,
   },
-  'endpoint-fixed-when-hosted': {
+  'Q1667 endpoint-fixed-when-hosted': {
     title: 'Endpoint of a hosted control plane',
     message: 'spec.endpoint.also has no effect with a hosted control plane',
     remedy: 'remove the field',
     explain: `The endpoint of a hosted control plane is an address that every node has for itself, so it can only be one.`,
     exit: 2,
   },
-  'node-port-out-of-range': {
+  'Q1655 node-port-out-of-range': {
     title: 'Node port out of range',
     message: 'port {port} is outside the node port range of {host}, {range}',
     remedy: 'choose a port in {range}, or change spec.network.nodePortRange in the file of {host} and apply that file first',
@@ -59,7 +59,7 @@ Kubernetes can assign every port in the range to a Service. Leave out ports that
 the kubelet listens on 10250 and kube-proxy on 10256.`,
     exit: 2,
   },
-  'service-address-outside-pool': {
+  'Q1656 service-address-outside-pool': {
     title: "Address outside the host cluster's address pool",
     message: 'the LoadBalancer Service needs an address from the pool of {host}: {why}',
     remedy: 'set spec.controlPlane.hosted.service.address to a free address in that pool',
@@ -67,7 +67,7 @@ the kubelet listens on 10250 and kube-proxy on 10256.`,
 advance. quorate requests exactly this address from MetalLB in the host cluster.`,
     exit: 2,
   },
-  'invalid-port-range': {
+  'Q1657 invalid-port-range': {
     title: 'Invalid port range',
     message: 'spec.network.nodePortRange is "{found}", which is not a port range',
     remedy: 'write FIRST-LAST, for example 30000-32767',
@@ -75,7 +75,7 @@ advance. quorate requests exactly this address from MetalLB in the host cluster.
 65535.`,
     exit: 2,
   },
-  'node-port-range-holds-used-ports': {
+  'Q1658 node-port-range-holds-used-ports': {
     title: 'Node port range contains ports in use',
     message: 'the range {range} contains ports that programs on the nodes use: {ports}',
     remedy: 'choose a range without them, for example 10257-32767',
@@ -84,14 +84,14 @@ uses, connections to that program go to the Service instead: nodes become NotRea
 fail.`,
     exit: 2,
   },
-  'machine-name-used-by-host-cluster': {
+  'Q1659 machine-name-used-by-host-cluster': {
     title: 'Machine name already used in the host cluster',
     message: 'the host cluster {host} already has a machine called {name}',
     remedy: 'rename the machine',
     explain: `Both clusters share one network, and reports refer to machines by name. Names must be unique across both.`,
     exit: 2,
   },
-  'hosted-endpoint-taken': {
+  'Q1660 hosted-endpoint-taken': {
     title: 'Endpoint already in use',
     message: 'the endpoint {address} belongs to {whose}',
     remedy: 'choose an unused address in {subnet}',
@@ -99,7 +99,7 @@ fail.`,
 listens. If a machine had the same address, these nodes could not reach it.`,
     exit: 2,
   },
-  'service-subnet-overlaps-host-cluster': {
+  'Q1661 service-subnet-overlaps-host-cluster': {
     title: 'Service subnet overlaps the host cluster',
     message: 'the Service subnet {subnet} overlaps {otherSubnet} of the host cluster {host}',
     remedy: 'set spec.network.serviceSubnet to another subnet, for example 10.97.0.0/16',
@@ -107,7 +107,7 @@ listens. If a machine had the same address, these nodes could not reach it.`,
 Services of the host cluster instead.`,
     exit: 2,
   },
-  'host-cluster-not-highly-available': {
+  'Q1662 host-cluster-not-highly-available': {
     title: 'Host cluster is not highly available',
     message: 'the control plane depends on {host}: {what}',
     remedy: 'give {host} three control planes, and more nodes than replicas',
@@ -117,7 +117,7 @@ With one zone, or as many nodes as replicas, a lost node leaves the control plan
 it is back.`,
     exit: 2,
   },
-  'host-cluster-unsuitable': {
+  'Q1663 host-cluster-unsuitable': {
     title: 'Clusters are not on one network',
     message: '{host} cannot host this cluster: {why}',
     remedy: 'give the machines of both clusters addresses in one subnet, and use spec.ssh in both files or in neither',
@@ -125,7 +125,7 @@ it is back.`,
 run on existing hosts reached over SSH.`,
     exit: 2,
   },
-  'field-of-other-service-type': {
+  'Q1664 field-of-other-service-type': {
     title: 'Field does not match the Service type',
     message: 'spec.controlPlane.hosted.service sets {field}, but its type is {kind}',
     remedy: 'set {wanted} instead, or change the type',
@@ -133,14 +133,14 @@ run on existing hosts reached over SSH.`,
 an address from the host cluster's pool and uses the port of the endpoint.`,
     exit: 2,
   },
-  'hosted-service-taken': {
+  'Q1665 hosted-service-taken': {
     title: 'Service address already used by another hosted cluster',
     message: 'the API servers of {other} already use {used} of {host}',
     remedy: 'choose another port or address in spec.controlPlane.hosted.service',
     explain: `Each hosted cluster needs its own node port or its own address from the pool of the host cluster.`,
     exit: 2,
   },
-  'backup-not-possible': {
+  'Q1666 backup-not-possible': {
     title: 'Scheduled backups not possible for this cluster',
     message: 'spec.backup has no effect for this cluster, because {reason}',
     remedy: 'remove spec.backup, and run quorate backup create regularly on another computer',
@@ -150,14 +150,14 @@ host cluster, nor for an etcd that you operate yourself.
 quorate backup create works for a hosted control plane. Back up your own etcd with its own tools.`,
     exit: 2,
   },
-  'hosted-files-with-version': {
+  'Q4526 hosted-files-with-version': {
     title: 'New files together with a new version',
     message: 'a hosted control plane cannot get {names} and another version of Kubernetes in one change',
     remedy: 'apply the file with version {version} first, then change the version',
     explain: 'The pods get their new version and flags first, so they would not find the files. Nothing was changed.',
     exit: 2,
   },
-  'hosted-pods-not-replaced': {
+  'Q4159 hosted-pods-not-replaced': {
     title: 'Hosted control plane not upgraded',
     message: 'no further pod of {component} in {host} became ready with {version} within {seconds} s: {reason}',
     remedy: 'quorate check {host}, and repair what it reports. Then run the same command again',
@@ -172,7 +172,7 @@ or the new version rejects one of your flags in controlPlane.extraArgs. The log 
 To return to the previous version, run quorate upgrade --back.`,
     exit: 1,
   },
-  'host-cluster-unreachable': {
+  'Q4040 host-cluster-unreachable': {
     title: 'Host cluster unreachable',
     message: 'no API server of the host cluster {host} answered /readyz within {seconds} s',
     remedy: 'start the host cluster first: quorate status {host}',
@@ -180,7 +180,7 @@ To return to the previous version, run quorate upgrade --back.`,
 host's API is down. API servers that already run continue. Nothing was changed.`,
     exit: 1,
   },
-  'host-cluster-keys-missing': {
+  'Q4041 host-cluster-keys-missing': {
     title: 'No credentials for the host cluster',
     message: 'this computer has no credentials for the host cluster {host}',
     remedy: 'run quorate up {file}, or run this command on the computer that created the host cluster',
@@ -188,7 +188,7 @@ host's API is down. API servers that already run continue. Nothing was changed.`
 the state directory on the computer that created it. Nothing was changed.`,
     exit: 1,
   },
-  'hosted-service-refused': {
+  'Q4042 hosted-service-refused': {
     title: 'Host cluster rejected the Service',
     message: 'the host cluster {host} rejected the Service of the API servers: {message}',
     remedy:
@@ -197,7 +197,7 @@ the state directory on the computer that created it. Nothing was changed.`,
 allow. If you changed spec.network.nodePortRange in the host cluster file, apply that file first.`,
     exit: 1,
   },
-  'hosted-namespace-terminating': {
+  'Q4043 hosted-namespace-terminating': {
     title: 'Previous control plane is still terminating',
     message: 'the namespace {namespace} in {host} is still terminating after {seconds} s',
     remedy: 'see what remains in the host cluster: kubectl get all,pdb,secrets -n {namespace}; then run the command again',
@@ -205,7 +205,7 @@ allow. If you changed spec.network.nodePortRange in the host cluster file, apply
 run on a node that does not answer. Kubernetes accepts no new objects in a terminating namespace.`,
     exit: 1,
   },
-  'hosted-objects-left': {
+  'Q4044 hosted-objects-left': {
     title: 'Objects left in the host cluster',
     message: 'could not remove all objects of {guest} from its host cluster {host}: {reason}',
     remedy: 'if {host} is still in use, run there: kubectl delete namespace {namespace}',
@@ -214,7 +214,7 @@ the host cluster or one of its nodes does not answer, they remain. They use memo
 create a cluster with the same name again, it uses them.`,
     exit: 1,
   },
-  'host-cluster-lab-missing': {
+  'Q3509 host-cluster-lab-missing': {
     title: 'Lab of the host cluster not running',
     message: 'the machines of {cluster} join the lab of its host cluster {host}, which is not running',
     remedy: 'quorate up {file}',
@@ -222,7 +222,7 @@ create a cluster with the same name again, it uses them.`,
 host cluster first. Nothing was changed.`,
     exit: 1,
   },
-  'lab-has-hosted-clusters': {
+  'Q3510 lab-has-hosted-clusters': {
     title: 'Lab has hosted clusters',
     message: '{cluster} hosts the control plane of {guests}, whose machines use its lab',
     remedy: 'run quorate down {first} first, then this command again',
@@ -230,7 +230,7 @@ host cluster first. Nothing was changed.`,
 the hosted clusters down first. Nothing was changed.`,
     exit: 1,
   },
-  'hosts-have-hosted-clusters': {
+  'Q4226 hosts-have-hosted-clusters': {
     title: 'Cluster hosts other control planes',
     message: 'control planes of other clusters run in {cluster}: {guests}',
     remedy: 'remove these clusters first: quorate leave NAME',

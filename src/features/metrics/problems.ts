@@ -2,7 +2,7 @@ import type { CodeEntries } from '../../model/problem.js'
 
 /** Metrics, and the files for Prometheus. */
 export const monitoringCodes = {
-  'metrics-not-enabled': {
+  'Q7601 metrics-not-enabled': {
     title: 'Cluster publishes no metrics',
     message: '{cluster} has no spec.metrics, so Prometheus has nothing to scrape',
     remedy: 'add "metrics: { enabled: true }" to spec and run {apply}. Or run quorate exporter, and add --exporter HOST:PORT',
@@ -10,7 +10,7 @@ export const monitoringCodes = {
 this field. For them, Prometheus scrapes quorate exporter.`,
     exit: 2,
   },
-  'metrics-not-scraped': {
+  'Q7602 metrics-not-scraped': {
     title: 'Prometheus cannot scrape metrics',
     message: 'Prometheus cannot scrape {job} of {cluster}',
     remedy: 'read the error on the page Targets of Prometheus, and compare it with quorate status',
@@ -25,7 +25,7 @@ this field. For them, Prometheus scrapes quorate exporter.`,
 If machines have left the cluster, run quorate metrics config again and reload Prometheus.`,
     exit: 1,
   },
-  'metrics-token-missing': {
+  'Q7603 metrics-token-missing': {
     title: 'No token for the metrics',
     message: '{cluster} has no token in the Secret kube-system/quorate-metrics',
     remedy: 'run {apply}, then the same command again',
@@ -33,14 +33,14 @@ If machines have left the cluster, run quorate metrics config again and reload P
 was not applied yet, or somebody deleted the Secret. Nothing was written.`,
     exit: 1,
   },
-  'prometheus-config-exists': {
+  'Q7604 prometheus-config-exists': {
     title: 'Folder has another configuration of Prometheus',
     message: '{file} exists, and quorate did not write it',
     remedy: 'choose another folder with --out, and copy scrape_configs and rule_files from there to your file',
     explain: 'quorate metrics config replaces prometheus.yml only if its first line says that this command wrote it. Nothing was written.',
     exit: 2,
   },
-  'cluster-differs-from-file': {
+  'Q7605 cluster-differs-from-file': {
     title: 'Cluster differs from its file',
     message: '{cluster} differs from its cluster file',
     remedy: 'quorate plan',
@@ -49,7 +49,7 @@ something that quorate manages is missing. quorate plan lists the differences, a
 removes them.`,
     exit: 4,
   },
-  'metrics-not-possible': {
+  'Q1790 metrics-not-possible': {
     title: 'Metrics not possible for this cluster',
     message: '{field} cannot work, because {reason}',
     remedy: '{remedy}',
@@ -57,7 +57,7 @@ removes them.`,
 machine. The statistics page is a part of haproxy.`,
     exit: 2,
   },
-  'metrics-not-served': {
+  'Q4661 metrics-not-served': {
     title: 'Machine does not serve its metrics',
     message: 'the service for metrics does not start: {reason}',
     remedy: 'if another program uses port 8405 or 8406, give it another one. To find it, run on {machine}: ss -ltnp',

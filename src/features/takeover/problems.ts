@@ -2,7 +2,7 @@ import type { CodeEntries } from '../../model/problem.js'
 
 /** The takeover of a cluster of kubeadm. */
 export const takeoverCodes = {
-  'takeover-unfinished': {
+  'Q8601 takeover-unfinished': {
     title: 'Cluster is not taken over yet',
     message: '{cluster} must be taken over before {what}',
     remedy: 'apply the file as adopt wrote it: quorate apply cluster.yaml',
@@ -10,7 +10,7 @@ export const takeoverCodes = {
 an application. If it was interrupted, the same command continues. Nothing was changed.`,
     exit: 1,
   },
-  'changed-since-adoption': {
+  'Q8602 changed-since-adoption': {
     title: 'File was changed after quorate adopt',
     message: '{machine}: changed since quorate adopt: {files}',
     remedy: 'run adopt again, which writes a cluster file with the change. Or put it into your cluster file and add --overwrite',
@@ -18,7 +18,7 @@ an application. If it was interrupted, the same command continues. Nothing was c
 aside in /var/lib/quorate/set-aside.`,
     exit: 1,
   },
-  'nothing-to-keep': {
+  'Q8603 nothing-to-keep': {
     title: 'Machine has nothing to keep',
     message: '{machine} has the field keep, but {reason}',
     remedy: 'remove keep from this machine in the cluster file, and run the same command again',
@@ -26,7 +26,7 @@ aside in /var/lib/quorate/set-aside.`,
 new host, or one that was installed again, gets the programs of quorate.`,
     exit: 1,
   },
-  'kept-programs-outdated': {
+  'Q8604 kept-programs-outdated': {
     title: 'Kept programs cannot change their version',
     message: 'the file has Kubernetes {to}, but keeps kubelets or a kube-proxy of the running version',
     remedy: 'quorate upgrade {file} --to {to}',
@@ -34,14 +34,14 @@ new host, or one that was installed again, gets the programs of quorate.`,
 quorate. Nothing was changed.`,
     exit: 1,
   },
-  'etcd-would-be-older': {
+  'Q8605 etcd-would-be-older': {
     title: 'etcd would get an older version',
     message: 'etcd runs {from}, and the cluster file would give it {to}',
     remedy: 'set spec.keep.etcdImage to the image that the members run, with a tag that begins with {from}',
     explain: 'An older etcd may not read the data of a newer one. Nothing was changed.',
     exit: 1,
   },
-  'adopted-cluster-stays': {
+  'Q8606 adopted-cluster-stays': {
     title: 'quorate does not delete an adopted cluster',
     message: '{cluster} was built with kubeadm, and quorate leave would delete it with all its data',
     remedy: 'to go on without quorate, see docs/how-to/go-on-with-kubeadm.md. To delete the cluster, run kubeadm reset on each node',
@@ -49,7 +49,7 @@ quorate. Nothing was changed.`,
 the command is refused. Nothing was changed.`,
     exit: 1,
   },
-  'pods-cannot-reach-endpoint': {
+  'Q8620 pods-cannot-reach-endpoint': {
     title: 'Pods cannot reach the virtual IP',
     message: 'pods on {nodes} reach an API server, but not {address}, to which the takeover would send them',
     remedy: 'set spec.keep.podsBypassBalancer to true in the cluster file, and run the same command again',
@@ -57,7 +57,7 @@ the command is refused. Nothing was changed.`,
 not masquerade, the load balancers need a route to the pod subnet. Nothing was changed.`,
     exit: 1,
   },
-  'pods-not-ready-again': {
+  'Q8621 pods-not-ready-again': {
     title: 'Pods not Ready after a restart of the kubelet',
     message: 'the kubelet of {node} has not reported these pods as Ready again after {seconds} s: {pods}',
     remedy: 'find the cause: quorate kubectl describe pod -n NAMESPACE NAME. When the pods are Ready, run the same command again',
@@ -65,7 +65,7 @@ not masquerade, the load balancers need a route to the pod subnet. Nothing was c
 that an application does not lose replicas on several nodes at once. The next run continues with the next node, and does not wait for these pods.`,
     exit: 1,
   },
-  'test-objects-rejected': {
+  'Q8622 test-objects-rejected': {
     title: 'A policy rejects the objects of the test pods',
     message: 'the cluster would not admit the namespace quorate-system or its objects: {reasons}',
     remedy: 'create the namespace quorate-system as your policies require, exempt its objects from them, and run the same command again',
@@ -73,7 +73,7 @@ that an application does not lose replicas on several nodes at once. The next ru
 While that namespace does not exist, it tries them in the namespace default, whose policies can be stricter. Nothing was changed.`,
     exit: 1,
   },
-  'takeover-obstacle': {
+  'Q8501 takeover-obstacle': {
     title: 'A cluster file cannot express the cluster',
     message: '{what}',
     remedy: '{next}',
@@ -84,14 +84,14 @@ quorate takes over clusters of plain kubeadm with containerd on Debian or Ubuntu
 certificates, so the control planes must have the keys of the certificate authorities.`,
     exit: 1,
   },
-  'takeover-refused': {
+  'Q8502 takeover-refused': {
     title: 'The cluster was not adopted',
     message: 'quorate cannot take over this cluster as it is; nothing was changed',
     remedy: 'correct this and run the command again, or check, back up and drill the cluster as it is: quorate adopt --observe {host}',
     explain: `The errors before this one (Q8501) name the reasons. With --observe, quorate installs nothing and needs no cluster file.`,
     exit: 1,
   },
-  'balancer-not-replaceable': {
+  'Q8201 balancer-not-replaceable': {
     title: 'A load balancer cannot be handed over',
     message: 'quorate cannot replace this load balancer: {reason}',
     remedy: 'apply the file with the load balancers that adopt found, and change them afterwards; or write balancer: external',
@@ -100,7 +100,7 @@ take the virtual IP too. So all load balancers of the cluster are handed over in
 role, and run keepalived as a service. With balancer: external, quorate leaves your load balancers alone.`,
     exit: 1,
   },
-  'balancer-hand-over-taken-back': {
+  'Q8202 balancer-hand-over-taken-back': {
     title: 'The hand-over of the load balancers was taken back',
     message: 'the load balancers run their previous configuration again, because of this:\n{output}',
     remedy: 'correct the cause, then run the same command again',
@@ -111,7 +111,7 @@ one of them, all of them get their previous files back. A unit or drop-in of you
 If another machine runs VRRP for the same address, run quorate adopt again and name that machine too.`,
     exit: 1,
   },
-  'balancer-hand-over-unfinished': {
+  'Q8203 balancer-hand-over-unfinished': {
     title: 'The hand-over of the load balancers is not finished',
     message: 'the virtual IP may have no standby now:\n{output}',
     remedy: 'correct the cause, then run the same command again',

@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q85: quorate adopt on a cluster that it did not build. */
 export const adoptCodes = {
-  'cluster-name-taken': {
+  'Q8503 cluster-name-taken': {
     title: 'Another cluster has this name',
     message: 'this computer knows another cluster with the name {cluster}',
     remedy: 'choose a name for this one: quorate adopt {host} --name NAME',

@@ -1,7 +1,7 @@
 import type { CodeEntries } from '../problem.js'
 
 export const backupCodes = {
-  'backup-key-unusable': {
+  'Q4111 backup-key-unusable': {
     title: 'Key for backups not usable',
     message: 'cannot use {key} for backups: {reason}',
     remedy:
@@ -12,7 +12,7 @@ the key of this computer: backup-key.txt in its state directory.
 The public key (age1...) encrypts backups and is not secret. The secret key (AGE-SECRET-KEY-...) decrypts them.`,
     exit: 2,
   },
-  'backup-key-wrong': {
+  'Q4112 backup-key-wrong': {
     title: 'Wrong key for this backup',
     message: 'the key or passphrase cannot decrypt {name}',
     remedy: 'pass the key with which it was created: --key FILE, or --passphrase-file FILE',
@@ -22,7 +22,7 @@ computer: copy its backup-key.txt and pass it with --key.
 Nobody can decrypt a backup without its key. Store a copy of the key in another place than the backups and the cluster.`,
     exit: 1,
   },
-  'backup-damaged': {
+  'Q4113 backup-damaged': {
     title: 'Backup damaged',
     message: '{name} cannot be used: {reason}',
     remedy: 'use another backup; quorate backup list shows them. Then check the disk or the copy of this one',
@@ -30,14 +30,14 @@ Nobody can decrypt a backup without its key. Store a copy of the key in another 
 error, so quorate restores nothing from this file.`,
     exit: 1,
   },
-  'backup-too-new': {
+  'Q4114 backup-too-new': {
     title: 'Backup of a newer version of quorate',
     message: '{name} has format version {version}, which this version of quorate does not support',
     remedy: 'use the version of quorate that created the backup, or a newer one',
     explain: `docs/reference/backup-format.md describes the format. quorate can read backups of all earlier versions.`,
     exit: 1,
   },
-  'backup-place-unusable': {
+  'Q4115 backup-place-unusable': {
     title: 'Cannot use the folder for backups',
     message: '{place}: {reason}',
     remedy:
@@ -46,7 +46,7 @@ error, so quorate restores nothing from this file.`,
 the name of a complete one.`,
     exit: 1,
   },
-  'backup-bucket-unusable': {
+  'Q4119 backup-bucket-unusable': {
     title: 'Cannot use the bucket for backups',
     message: '{place}: {reason}',
     remedy: 'check the bucket, AWS_ENDPOINT_URL, AWS_REGION and the credentials; quorate explain Q4119 lists all settings',
@@ -60,7 +60,7 @@ the name of a complete one.`,
 A backup appears in the bucket only when it is complete.`,
     exit: 1,
   },
-  'backup-file-missing': {
+  'Q4120 backup-file-missing': {
     title: 'File of the control plane missing in the backup',
     message: 'cannot read {path}, which the flag {flag} of the API server names; no backup was made',
     remedy: 'put the file on all control planes, or correct spec.controlPlane.extraArgs',
@@ -68,7 +68,7 @@ A backup appears in the bucket only when it is complete.`,
 example, nobody could read the Secrets in the backup.`,
     exit: 1,
   },
-  'backup-of-another-cluster': {
+  'Q4116 backup-of-another-cluster': {
     title: 'Backup of another cluster',
     message: '{name} is a backup of {backup}, with other certificate authorities than the cluster {cluster}; nothing was changed',
     remedy: 'choose a backup of this cluster. To build the cluster of the backup, use its own machines or empty ones',
@@ -78,7 +78,7 @@ access.
 If the cluster was created again under the same name, its older backups belong to the previous one.`,
     exit: 1,
   },
-  'restore-unfinished': {
+  'Q4121 restore-unfinished': {
     title: 'Restore not finished',
     message:
       'a restore was interrupted: some machines have stopped for the data of the backup, others may have the previous data; nothing was changed',
@@ -90,7 +90,7 @@ The restore can run again, also with another backup of the cluster. The previous
 /var/lib/etcd/before-restore-TIME.`,
     exit: 1,
   },
-  'restore-incomplete': {
+  'Q4122 restore-incomplete': {
     title: 'Restore not completed',
     message: '{claim}: failed. {evidence}',
     remedy: 'quorate {next}',
@@ -100,7 +100,7 @@ While some machines have the previous data, only another quorate restore can con
 quorate up) completes the restore.`,
     exit: 4,
   },
-  'backup-version-unsupported': {
+  'Q4117 backup-version-unsupported': {
     title: 'Backup needs another version',
     message: '{name} contains data of {program} {have}, which {program} {want} cannot read; nothing was changed',
     remedy:
@@ -108,7 +108,7 @@ quorate up) completes the restore.`,
     explain: `etcd and the API server can read data of their own minor version and of the previous one.`,
     exit: 1,
   },
-  'backup-not-proven': {
+  'Q4118 backup-not-proven': {
     title: 'Test restore failed',
     message: '{name} was restored on this computer, but {reason}',
     remedy: 'create a new backup and test it too. If it fails the same way, report the error with both messages',

@@ -4,7 +4,7 @@ import type { CodeEntries } from '../problem.js'
 const installGo = 'curl -fsSL https://go.dev/dl/go1.26.8.linux-$(dpkg --print-architecture).tar.gz | sudo tar -xzC /usr/local'
 
 export const bundleCodes = {
-  'go-missing': {
+  'Q2001 go-missing': {
     title: 'Go is not installed',
     message: 'building the bundle from Go modules needs Go, which is not installed on this computer',
     remedy: installGo,
@@ -13,7 +13,7 @@ or downloads the official releases, verified by bundle/releases.sum. With --sour
 if their server responds, and otherwise builds from modules.`,
     exit: 2,
   },
-  'no-bundle-source': {
+  'Q2012 no-bundle-source': {
     title: 'No source for the programs',
     message: 'the official releases cannot be downloaded ({url}: {reason}), and there is no Go to compile the programs',
     remedy: installGo,
@@ -23,7 +23,7 @@ GOPROXY that of a mirror of the modules. For a computer without a network, run q
 one, and quorate bundle import FILE here.`,
     exit: 5,
   },
-  'build-failed': {
+  'Q2002 build-failed': {
     title: 'Build failed',
     message: 'building {module} failed: {output}',
     remedy: 'run the same command again; packages that are already compiled are kept',
@@ -31,7 +31,7 @@ one, and quorate bundle import FILE here.`,
 cache keeps all compiled packages, so the next run continues from there.`,
     exit: 1,
   },
-  'cache-disk-full': {
+  'Q2003 cache-disk-full': {
     title: 'Disk full while building the bundle',
     message: 'no space left for {where}',
     remedy:
@@ -40,7 +40,7 @@ cache keeps all compiled packages, so the next run continues from there.`,
 no cluster runs on this computer.`,
     exit: 1,
   },
-  'host-package-missing': {
+  'Q2004 host-package-missing': {
     title: 'Missing system packages',
     message: 'could not install {packages}: {reason}',
     remedy: 'apt-get update && apt-get install {packages}',
@@ -48,7 +48,7 @@ no cluster runs on this computer.`,
 container runtime.`,
     exit: 2,
   },
-  'root-filesystem-failed': {
+  'Q2005 root-filesystem-failed': {
     title: 'Could not build the root file system',
     message: 'mmdebstrap failed: {output}',
     remedy: 'check that apt-get update works on this computer, then run the same command again',
@@ -56,7 +56,7 @@ container runtime.`,
 computer.`,
     exit: 1,
   },
-  'digest-mismatch': {
+  'Q2006 digest-mismatch': {
     title: 'Checksum mismatch',
     message: '{name} has the wrong checksum: {found} instead of {expected}',
     remedy: 'delete the file and build again: quorate bundle build',
@@ -64,7 +64,7 @@ computer.`,
 mismatch means a damaged disk, an incomplete copy or a modified file.`,
     exit: 1,
   },
-  'download-failed': {
+  'Q2007 download-failed': {
     title: 'Download failed',
     message: '{url}: {reason}',
     remedy: 'check that you can reach the URL, then run the same command again; it continues partial downloads',
@@ -72,7 +72,7 @@ mismatch means a damaged disk, an incomplete copy or a modified file.`,
 checksum of each file.`,
     exit: 5,
   },
-  'invalid-bundle-archive': {
+  'Q2008 invalid-bundle-archive': {
     title: 'Invalid bundle archive',
     message: '{path} is not an archive written by "quorate bundle export": {reason}',
     remedy: 'create one on a computer with a network connection: quorate bundle export FILE',
@@ -80,14 +80,14 @@ checksum of each file.`,
 that point outside the cache folder.`,
     exit: 2,
   },
-  'version-not-in-bundle': {
+  'Q2009 version-not-in-bundle': {
     title: 'Version not in the bundle',
     message: 'this release of quorate does not support Kubernetes {want}; it supports {have}',
     remedy: 'name a whole version, with its patch number. For examples: quorate bundle versions',
     explain: `Each release of quorate supports the patches of some minor versions of Kubernetes, without release candidates.`,
     exit: 2,
   },
-  'go-too-old': {
+  'Q2010 go-too-old': {
     title: 'Go is too old',
     message: 'this computer has {version}, which cannot read the pinned modules',
     remedy: 'install Go 1.26 or newer, or download the official releases: quorate bundle build --source releases',
@@ -95,7 +95,7 @@ that point outside the cache folder.`,
 messages about go.mod.`,
     exit: 2,
   },
-  'bundle-incomplete': {
+  'Q2011 bundle-incomplete': {
     title: 'Bundle incomplete',
     message: 'the bundle on this computer is not complete',
     remedy: 'quorate bundle build',
@@ -103,7 +103,7 @@ messages about go.mod.`,
 build" adds them.`,
     exit: 1,
   },
-  'kubectl-missing': {
+  'Q2013 kubectl-missing': {
     title: 'No kubectl for this cluster',
     message: 'this computer has no kubectl that works with Kubernetes {version}',
     remedy: 'install kubectl with the same minor version, or get all components of the cluster: quorate bundle build {version}',

@@ -3,7 +3,7 @@ import { entry } from './check.js'
 
 /** Claims about balancers that decide on the virtual IP by a majority. */
 export const majorityCheckCodes = {
-  'balancer-outside-quorum': entry(
+  'Q5231 balancer-outside-quorum': entry(
     'Balancer is not part of the majority',
     'start what is stopped: {apply}. If that does not help: quorate ssh {machine} -- journalctl {units} -n 50',
     `With Pacemaker, a balancer has the virtual IP only while it sees more than half of all balancers. With one of three
@@ -16,7 +16,7 @@ To investigate:
   quorate ssh NAME -- corosync-quorumtool -s
   quorate ssh NAME -- corosync-cfgtool -n`,
   ),
-  'balancer-members-differ': entry(
+  'Q5232 balancer-members-differ': entry(
     'Balancers count other votes than the file has',
     '{apply}',
     `Corosync calculates the majority from its list of members. A member that no longer exists counts as a failed one, so the
@@ -26,7 +26,7 @@ changed by hand.
 To investigate:
   quorate ssh NAME -- corosync-quorumtool -s`,
   ),
-  'virtual-ip-restricted': entry(
+  'Q5233 virtual-ip-restricted': entry(
     'Virtual IP is restricted by hand',
     'when it is no longer needed, undo it: quorate ssh {machine} -- {repair}',
     `Somebody has put a balancer into standby or maintenance, or has moved, banned or disabled the address. Pacemaker
@@ -35,7 +35,7 @@ remembers that, also after a reboot, and quorate does not undo it. In maintenanc
 To investigate:
   quorate ssh NAME -- crm_mon -1 --include=bans`,
   ),
-  'balancer-votes-unencrypted': entry(
+  'Q5234 balancer-votes-unencrypted': entry(
     'Traffic between the balancers is not encrypted',
     'see the edit: quorate plan. To undo it, add --overwrite to {apply}',
     `Without crypto_cipher and crypto_hash in /etc/corosync/corosync.conf, anybody on the network can pose as a balancer,

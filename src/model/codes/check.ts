@@ -11,7 +11,7 @@ export const entry = (title: string, remedy: string, explain: string, message = 
 
 /** Claims about a live cluster. `evidence` contains the reason for the failure. */
 export const checkCodes = {
-  'check-not-observed': {
+  'Q5001 check-not-observed': {
     title: 'Check could not run',
     message: 'could not check whether {claim}: {evidence}',
     remedy: 'run the check again. If the result stays unknown: quorate status',
@@ -23,7 +23,7 @@ To investigate:
   quorate ssh NAME -- true             does the machine accept SSH connections?`,
     exit: 4,
   },
-  'etcd-member-not-running': entry(
+  'Q5110 etcd-member-not-running': entry(
     'etcd member not running',
     '{apply}',
     `etcd needs a majority of its members: two of three, or three of five. With one of three members down, the cluster
@@ -40,7 +40,7 @@ If the member does not keep running, read its log:
   quorate ssh NAME -- journalctl -u etcd -n 20                                  if etcd has its own machines`,
     '{evidence}. {effect}.',
   ),
-  'etcd-members-differ': entry(
+  'Q5101 etcd-members-differ': entry(
     'etcd members differ from the file',
     'quorate etcd members',
     `Every machine with the role etcd must be a member of the same etcd cluster. Other members must answer, or be learners.
@@ -55,7 +55,7 @@ quorate leaves members alone that it has not added. Start such a member, or remo
 To add a member again that lost its disk:
   quorate machine replace NAME`,
   ),
-  'etcd-without-agreed-leader': entry(
+  'Q5102 etcd-without-agreed-leader': entry(
     'etcd members disagree about the leader',
     'quorate status -o wide',
     `An election is running, or the members cannot reach each other. This is normal for a moment after a failure.
@@ -68,7 +68,7 @@ To investigate:
 Typical causes: fewer members than the quorum are running, the network between machines is interrupted, or a
 disk or machine is too slow for the heartbeats.`,
   ),
-  'etcd-member-is-learner': entry(
+  'Q5103 etcd-member-is-learner': entry(
     'etcd member is still a learner',
     '{apply}',
     `New members join as learners: they copy the data and do not vote. quorate promotes them when they have caught
@@ -77,7 +77,7 @@ up. A remaining learner adds no redundancy and blocks the next membership change
 To promote learners that have caught up:
   {apply}`,
   ),
-  'etcd-alarm': entry(
+  'Q5104 etcd-alarm': entry(
     'etcd database full',
     'quorate etcd defrag',
     `The alarm NOSPACE: a database has reached its quota, so etcd rejects writes on all members. Reads and deletions
@@ -89,7 +89,7 @@ much data:
 
 The /readyz endpoint of etcd does not report NOSPACE.`,
   ),
-  'etcd-data-corrupt': entry(
+  'Q5107 etcd-data-corrupt': entry(
     'etcd member with corrupt data',
     'quorate machine replace {machine}',
     `The alarm CORRUPT: etcd compared the members and found that this one holds other data than the majority. To
@@ -99,7 +99,7 @@ quorate machine replace removes the member, ends the alarm and adds the member a
 the others. Then look for errors of its disk and memory:
   quorate ssh NAME -- dmesg --level=err`,
   ),
-  'etcd-data-differs': entry(
+  'Q5105 etcd-data-differs': entry(
     'etcd members hold different data',
     'quorate ssh {machine} -- journalctl -u kubelet -u etcd -n 50',
     `At the same revision, all members must hold the same data. A different hash means that a database is damaged,
@@ -108,7 +108,7 @@ by the disk or by a defect in etcd. Clients then get different answers from diff
 To fix it: the member named here differs from the majority. Save its data directory, remove the member, and
 add it again with an empty disk. If there is no majority, stop and restore a snapshot.`,
   ),
-  'etcd-nearly-full': entry(
+  'Q5106 etcd-nearly-full': entry(
     'etcd database nearly full',
     'quorate etcd defrag',
     `When a database reaches its quota, etcd raises the alarm NOSPACE and the whole cluster rejects writes. etcd
@@ -118,7 +118,7 @@ quorate etcd defrag, the objects themselves need the space: delete those that ar
 To see which objects use the space:
   quorate kubectl get --raw /metrics | grep apiserver_resource_objects | sort -k2 -g | tail`,
   ),
-  'etcd-disk-nearly-full': entry(
+  'Q5109 etcd-disk-nearly-full': entry(
     'Disk of an etcd member nearly full',
     'quorate ssh {machine} -- du -xsh /var/lib/etcd/*',
     `A member whose disk is full stops. If this happens to a majority, the cluster accepts no changes. quorate etcd defrag
@@ -128,7 +128,7 @@ After a restore or a recovery, the previous data is still in /var/lib/etcd/befor
 no longer need them. Otherwise move the machine to a host with a larger disk:
   quorate machine replace NAME --address ADDRESS`,
   ),
-  'etcd-disk-slow': entry(
+  'Q5108 etcd-disk-slow': entry(
     'Slow disk of an etcd member',
     'quorate etcd move-leader {machine}',
     `etcd acknowledges a change when a majority of its members has stored it on disk. On a healthy disk, that takes a
@@ -141,7 +141,7 @@ Then find the cause. Other programs may use the same disk, or the disk is failin
 
 To move the machine to a host with a better disk: quorate machine replace NAME --address ADDRESS`,
   ),
-  'api-server-not-ready': entry(
+  'Q5201 api-server-not-ready': entry(
     'API server not ready',
     '{apply}',
     `Every API server must answer /readyz at its own address. The names in the message are its failed checks: "etcd"
@@ -156,7 +156,7 @@ If it does not become ready, find out why:
   quorate ssh NAME -- 'tail -n 30 /var/log/pods/kube-system_kube-apiserver-*/*/*.log'`,
     '{evidence}',
   ),
-  'kubernetes-service-differs': entry(
+  'Q5202 kubernetes-service-differs': entry(
     'Wrong endpoints of the Service kubernetes',
     'quorate kubectl get endpointslices -l kubernetes.io/service-name=kubernetes',
     `Pods reach the API through the Service kubernetes. With a virtual IP or a hosted control plane, it must point
@@ -167,7 +167,7 @@ wrong one, some requests fail.
 Typical causes: a user edited or deleted the object, an API server has just started or stopped, or an API
 server runs with a wrong --advertise-address or another --endpoint-reconciler-type.`,
   ),
-  'api-server-version-differs': entry(
+  'Q5203 api-server-version-differs': entry(
     'Wrong API server version',
     'quorate plan',
     `All API servers must run the version in the file. Different versions are supported only during an upgrade.
@@ -175,7 +175,7 @@ This check also fails if you have changed kubernetesVersion in the file, but not
 
 To see what would change, run quorate plan. To upgrade, run quorate upgrade.`,
   ),
-  'hosted-replicas-missing': entry(
+  'Q5211 hosted-replicas-missing': entry(
     'Hosted control plane is missing replicas',
     'quorate kubectl --file HOST.yaml -- get pods -A -o wide -l app.kubernetes.io/managed-by=quorate',
     `The API servers, controller managers and schedulers of this cluster run as pods in its host cluster, each
@@ -188,27 +188,27 @@ To investigate, run in the host cluster:
   kubectl -n quorate-NAME describe pods
   kubectl -n quorate-NAME logs deploy/kube-apiserver`,
   ),
-  'hosted-api-server-unreachable': entry(
+  'Q5212 hosted-api-server-unreachable': entry(
     'Hosted API server unreachable',
     'quorate check HOST.yaml',
     `The pod of the API server is Ready in the host cluster, but it does not answer at its node port or load
 balancer address. Check kube-proxy on that node, firewalls that block the node port, and other machines with
 the same address.`,
   ),
-  'hosted-disruption-budget-missing': entry(
+  'Q5213 hosted-disruption-budget-missing': entry(
     'No PodDisruptionBudget for the hosted control plane',
     '{apply}',
     `The PodDisruptionBudget lets the host cluster evict only one pod of each component at a time. Without it,
 draining two nodes can stop two API servers. quorate apply and up create it again.`,
   ),
-  'hosted-address-not-assigned': entry(
+  'Q5214 hosted-address-not-assigned': entry(
     'No address for the hosted control plane',
     'quorate kubectl --file HOST.yaml -- get services -A',
     `The Service of the API servers requests a fixed address from MetalLB in the host cluster. MetalLB does not
 assign it if another Service uses it, or if MetalLB is not running. To find out, run quorate check for the
 host cluster.`,
   ),
-  'balancer-not-running': entry(
+  'Q5301 balancer-not-running': entry(
     'Load balancer not running',
     '{apply}',
     `The load balancer on this machine is not running. The other balancer handles all traffic. If
@@ -221,7 +221,7 @@ If it stops again, find out why:
   quorate ssh NAME -- journalctl -u haproxy -n 50
   quorate ssh NAME -- haproxy -c -f /etc/haproxy/haproxy.cfg`,
   ),
-  'balancer-backend-down': entry(
+  'Q5302 balancer-backend-down': entry(
     'Load balancer reports an API server as down',
     'quorate ssh {name} -- "echo show stat | socat - /run/haproxy/admin.sock | cut -d, -f1,2,18,37"',
     `Each load balancer checks /readyz on every API server. L4CON and L4TOUT: no connection. L6RSP: TLS failed,
@@ -231,13 +231,13 @@ ready. MAINT and DRAIN: an operator set this state.
 If only one load balancer reports this and the API server is ready, check the network between these two
 machines.`,
   ),
-  'balancer-configurations-differ': entry(
+  'Q5303 balancer-configurations-differ': entry(
     'Load balancers have different configurations',
     'see the difference: quorate plan. Make the same edit on all load balancers, or add --overwrite to {apply}',
     `All load balancers must have the same configuration, because any of them can take over. A difference means
 that a file was edited by hand, or that an apply stopped halfway. The message names the machine that differs.`,
   ),
-  'virtual-ip-unassigned': entry(
+  'Q5401 virtual-ip-unassigned': entry(
     'Virtual IP not assigned',
     'quorate ssh {machine} -- journalctl {units} -n 50',
     `No balancer holds the virtual IP, so clients cannot reach the API. A balancer releases the address if its local load
@@ -248,7 +248,7 @@ To investigate:
   quorate check -o wide
   quorate ssh NAME -- ip addr`,
   ),
-  'balancer-cannot-take-over': entry(
+  'Q5407 balancer-cannot-take-over': entry(
     'Balancer cannot take over the virtual IP',
     'quorate ssh {machine} -- {repair}',
     `If the holder of the virtual IP fails, this balancer does not take over, and clients cannot reach the API.
@@ -262,7 +262,7 @@ Pacemaker: a balancer needs all its daemons, a quorum, a haproxy that answers, a
   quorate ssh NAME -- crm_mon -1 --include=bans,failcounts
   quorate ssh NAME -- journalctl -u corosync -u pacemaker -n 50`,
   ),
-  'virtual-ip-duplicated': entry(
+  'Q5402 virtual-ip-duplicated': entry(
     'Virtual IP on several machines',
     'quorate ssh {machine} -- journalctl {units} -n 50',
     `More than one machine has the virtual IP. Clients reach one of them at random, and connections break when that
@@ -276,7 +276,7 @@ To investigate:
   quorate ssh NAME -- ip addr
   quorate check -o wide`,
   ),
-  'virtual-ip-on-wrong-machine': entry(
+  'Q5403 virtual-ip-on-wrong-machine': entry(
     'Virtual IP on a machine that is not a balancer',
     'quorate ssh {machine} -- ip addr',
     `A machine without the role balancer has the virtual IP, and takes traffic away from the balancers. The address
@@ -285,7 +285,7 @@ was added by hand, or remains from an earlier configuration.
 To fix it:
   quorate ssh NAME -- ip addr del ADDRESS/PREFIX dev INTERFACE`,
   ),
-  'endpoint-unreachable': entry(
+  'Q5404 endpoint-unreachable': entry(
     'Endpoint unreachable',
     'repair the other failures first. If there are none, find the machine that has the address: quorate status',
     `The API does not answer at the endpoint, the address that all clients use. If the API servers are ready at
@@ -294,7 +294,7 @@ running, or it sees no API server as ready. Other failed checks show which.
 
 quorate connects to each machine at its own address and works without the endpoint.`,
   ),
-  'node-cannot-reach-api': entry(
+  'Q5405 node-cannot-reach-api': entry(
     'Node cannot always reach the API',
     'quorate ssh {machine} -- curl -sv --cacert /etc/kubernetes/pki/ca.crt https://ENDPOINT/readyz',
     `Each node opens several connections to the API as its own clients do: through its local proxy (balancer:
@@ -307,7 +307,7 @@ or proxy connections instead of forwarding packets.
 To investigate, with node-local:
   quorate ssh NAME -- journalctl -u haproxy -n 50`,
   ),
-  'balancer-omits-api-server': entry(
+  'Q5406 balancer-omits-api-server': entry(
     'Load balancer does not use an API server',
     'make your load balancer use exactly the control planes in the file, with the health check GET /readyz over TLS on port 6443',
     `Connections through the load balancer must reach every API server. One that is ready received none: it is
@@ -315,7 +315,7 @@ missing in the load balancer's configuration, or its health check fails there (G
 6443). Load balancers that always send a client to the same server also cause this if there are fewer clients
 than servers.`,
   ),
-  'lease-expired': entry(
+  'Q5501 lease-expired': entry(
     'Leader lease not renewed',
     'quorate kubectl -n kube-system get leases',
     `One controller manager and one scheduler are active; each renews its Lease every few seconds. If a Lease is
@@ -328,7 +328,7 @@ To investigate:
 
 A wrong clock also makes a Lease look old: see the check machines/clocks.`,
   ),
-  'node-not-ready': entry(
+  'Q5601 node-not-ready': entry(
     'Node not Ready',
     '{apply}',
     `Every machine that runs pods must be a Ready node. "has not reported yet": the kubelet has not started or
@@ -343,13 +343,13 @@ If the node does not become Ready, find out why:
   quorate ssh NAME -- journalctl -u kubelet -n 50`,
     '{evidence}',
   ),
-  'node-zone-differs': entry(
+  'Q5602 node-zone-differs': entry(
     'Wrong zone label on a node',
     '{apply}',
     `quorate sets the node label topology.kubernetes.io/zone from the zone in the file, and Kubernetes spreads pods
 by it. With a wrong label, replicas can end up in the same failure domain.`,
   ),
-  'node-pod-subnet-differs': entry(
+  'Q5603 node-pod-subnet-differs': entry(
     'Wrong pod subnet on a node',
     '{apply}',
     `With the network plugin routed, every machine has a route to the pod subnet of every other machine, which
@@ -364,7 +364,7 @@ To investigate:
 To fix it: Kubernetes cannot change a podCIDR. Drain the node, delete it, and run:
   {apply}`,
   ),
-  'node-version-differs': entry(
+  'Q5604 node-version-differs': entry(
     'Wrong version on a node',
     'quorate plan',
     `kubelet and kube-proxy of every node must run the version in the file. Older versions are supported only during
@@ -375,7 +375,7 @@ To investigate:
   quorate kubectl get nodes
   quorate kubectl -n kube-system get pods -l k8s-app=kube-proxy -o wide`,
   ),
-  'coredns-replicas-missing': entry(
+  'Q5701 coredns-replicas-missing': entry(
     'CoreDNS is missing replicas',
     'quorate kubectl -n kube-system describe pods -l k8s-app=kube-dns',
     `CoreDNS must have as many ready replicas as the file sets, on at least two machines. Fewer are expected if you have
@@ -386,13 +386,13 @@ To investigate:
   quorate kubectl -n kube-system get pods -l k8s-app=kube-dns -o wide
   quorate kubectl -n kube-system logs -l k8s-app=kube-dns`,
   ),
-  'coredns-disruption-budget-missing': entry(
+  'Q5702 coredns-disruption-budget-missing': entry(
     'No PodDisruptionBudget for CoreDNS',
     '{apply}',
     `Without a PodDisruptionBudget, draining nodes can evict all CoreDNS replicas at once, and DNS fails until they
 are replaced.`,
   ),
-  'probe-pod-not-ready': entry(
+  'Q5801 probe-pod-not-ready': entry(
     'Test pod not ready',
     'quorate kubectl -n quorate-system describe pods -l app.kubernetes.io/name=probe',
     `quorate runs a small pod on every worker to test the cluster as a workload sees it. If it does not start,
@@ -403,7 +403,7 @@ To investigate:
   quorate kubectl -n quorate-system get pods -o wide
   quorate ssh NAME -- journalctl -u kubelet -u containerd -n 50`,
   ),
-  'pod-cannot-reach-api': entry(
+  'Q5802 pod-cannot-reach-api': entry(
     'Pod cannot reach kubernetes.default',
     'quorate kubectl -n kube-system get pods -o wide',
     `A pod on this machine cannot resolve kubernetes.default, or cannot reach the API there. "no such host" and
@@ -414,7 +414,7 @@ To investigate:
   quorate kubectl -n kube-system logs -l k8s-app=kube-dns
   quorate ssh NAME -- nft list table ip kube-proxy`,
   ),
-  'pod-cannot-reach-pod': entry(
+  'Q5803 pod-cannot-reach-pod': entry(
     'Pods on different machines cannot reach each other',
     'quorate ssh {machine} -- ip route',
     `A pod on this machine cannot reach a pod on another machine. With the network plugin routed, one of the two
@@ -425,7 +425,7 @@ To investigate:
   quorate ssh NAME -- sysctl net.ipv4.ip_forward
   quorate kubectl get nodes -o custom-columns=NAME:.metadata.name,CIDR:.spec.podCIDR`,
   ),
-  'pod-cannot-reach-service': entry(
+  'Q5804 pod-cannot-reach-service': entry(
     'Pod cannot reach a Service',
     'quorate kubectl -n kube-system logs -l k8s-app=kube-proxy',
     `A pod on this machine cannot reach the Service probe in the namespace quorate-system. If it can reach other
@@ -435,7 +435,7 @@ To investigate:
   quorate kubectl -n quorate-system get service,endpointslices
   quorate ssh NAME -- nft list table ip kube-proxy`,
   ),
-  'metallb-not-ready': entry(
+  'Q5811 metallb-not-ready': entry(
     'MetalLB or its test server not ready',
     'quorate kubectl -n metallb-system get pods -o wide',
     `MetalLB has one controller, which assigns addresses, and a speaker on every worker, which announces them.
@@ -446,7 +446,7 @@ To investigate:
   quorate kubectl -n metallb-system logs -l component=speaker
   quorate kubectl -n quorate-system describe pods -l app.kubernetes.io/name=web`,
   ),
-  'load-balancer-address-unreachable': entry(
+  'Q5812 load-balancer-address-unreachable': entry(
     'Load balancer address unreachable',
     'quorate kubectl -n quorate-system describe service web',
     `The Service web in the namespace quorate-system does not answer from outside the cluster, at its address from
@@ -463,7 +463,7 @@ To investigate:
   quorate kubectl -n metallb-system logs -l component=speaker
   ip neigh show ADDRESS`,
   ),
-  'certificate-expiring': entry(
+  'Q5901 certificate-expiring': entry(
     'Certificate expires soon',
     '{apply}',
     `When a certificate expires, clients can no longer connect. The certificates that quorate issues are valid for
@@ -474,7 +474,7 @@ To investigate:
   quorate certs list
   quorate ssh NAME -- journalctl -u quorate-certificates`,
   ),
-  'certificate-name-missing': entry(
+  'Q5902 certificate-name-missing': entry(
     'Certificate lacks a name',
     '{apply}',
     `Clients compare the address that they connect to with the names in the server certificate. The certificate of
@@ -483,7 +483,7 @@ every API server must contain the endpoint and the address of its machine.
 To investigate:
   quorate ssh NAME -- openssl x509 -in /etc/kubernetes/pki/apiserver.crt -noout -ext subjectAltName`,
   ),
-  'authority-expiring': entry(
+  'Q5903 authority-expiring': entry(
     'Certificate authority expires soon',
     'quorate certs renew',
     `All certificates end with the authority that signed them, and then no part of the cluster accepts another.
@@ -495,7 +495,7 @@ Programs outside of the cluster need the new certificate before the previous one
 To investigate:
   quorate certs list`,
   ),
-  'machine-not-answering': entry(
+  'Q5951 machine-not-answering': entry(
     'Machine unreachable',
     '{start}',
     `The machine does not answer over SSH at its own address. It is off, it hangs, the network is interrupted, or
@@ -505,7 +505,7 @@ To see why SSH fails:
   quorate ssh NAME -- true`,
     '{evidence}',
   ),
-  'clocks-differ': entry(
+  'Q5952 clocks-differ': entry(
     'Clocks differ',
     'quorate ssh {machine} -- date',
     `Leases, certificates and logs use the clock of each machine. With a wrong clock, valid leases look expired,
@@ -514,7 +514,7 @@ machine.
 
 quorate measures over SSH, with an error of about half a round trip.`,
   ),
-  'disk-nearly-full': entry(
+  'Q5953 disk-nearly-full': entry(
     'Disk nearly full',
     'quorate ssh {machine} -- df -h /var/lib',
     `etcd stops when its disk is full, and the kubelet evicts pods before that. Unless you mounted other disks,
@@ -523,7 +523,7 @@ images, logs and etcd share this file system.
 To investigate:
   quorate ssh NAME -- du -xsh /var/lib/containerd /var/lib/etcd /var/lib/kubelet /var/log`,
   ),
-  'backup-overdue': entry(
+  'Q5961 backup-overdue': entry(
     'Backups fail or are overdue',
     'quorate ssh {machine} -- systemctl start quorate-backup; then run quorate check again',
     `With spec.backup, the control planes back up the cluster to a folder. This check fails if the last attempt failed, or if

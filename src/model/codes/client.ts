@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 export const clientCodes = {
   // Keys: Q7000 to Q7499.
-  'authorities-damaged': {
+  'Q7001 authorities-damaged': {
     title: 'Certificate authorities damaged',
     message: 'cannot use the keys of this cluster: {path}: {reason}',
     remedy: 'restore the directory of {path} from a backup',
@@ -19,7 +19,7 @@ plane, where they are in /etc/kubernetes/pki: the .crt and .key files of ca, etc
 sa.key and sa.pub.`,
     exit: 1,
   },
-  'keys-not-written': {
+  'Q7002 keys-not-written': {
     title: 'Cannot write keys',
     message: 'cannot write {path}: {reason}',
     remedy: 'free disk space or correct the permissions, then run the same command again',
@@ -29,7 +29,7 @@ incomplete file remains. Nothing was changed on any machine.
 To investigate, run df -h and ls -ld for the directory in the message.`,
     exit: 1,
   },
-  'authority-expired': {
+  'Q7003 authority-expired': {
     title: 'Certificate authority expired',
     message: 'the certificate authority {name} of this cluster expired on {date}',
     remedy: 'check the clock of this computer with date; if it is correct: {apply}',
@@ -47,7 +47,7 @@ After an authority was issued again, also if it had not expired yet:
   3. Other operators fetch the new certificates: quorate adopt USER@HOST`,
     exit: 1,
   },
-  'external-etcd-credentials-unreadable': {
+  'Q7004 external-etcd-credentials-unreadable': {
     title: 'Cannot read the credentials of the external etcd',
     message: 'cannot read {path}: {reason}',
     remedy: 'set spec.etcd.external in the cluster file to existing files that you can read',
@@ -60,7 +60,7 @@ To investigate:
     exit: 2,
   },
   // Clients: Q7500 to Q7999.
-  'secret-missing': {
+  'Q7005 secret-missing': {
     title: 'Cannot read a secret',
     message: 'cannot read {field} from {source}: {reason}',
     remedy: 'provide it and run the same command again. sudo passes a variable on with --preserve-env=NAME',
@@ -68,7 +68,7 @@ To investigate:
 and does not record it.`,
     exit: 2,
   },
-  'connection-failed': {
+  'Q7501 connection-failed': {
     title: 'Connection failed',
     message: 'could not connect to {endpoint}: {reason} (after {elapsedMs} ms)',
     remedy: 'see which part is down: quorate status',
@@ -81,7 +81,7 @@ To investigate:
   quorate ssh NAME -- ss -ltn          is a program listening on the port?`,
     exit: 5,
   },
-  'tls-handshake-failed': {
+  'Q7502 tls-handshake-failed': {
     title: 'TLS handshake failed',
     message: 'TLS handshake with {endpoint} failed: {reason}',
     remedy: 'quorate check',
@@ -94,7 +94,7 @@ To investigate:
   quorate ssh NAME -- date             is the clock correct?`,
     exit: 5,
   },
-  'request-not-sent': {
+  'Q7503 request-not-sent': {
     title: 'Connection closed while sending',
     message: '{endpoint}: the connection was closed before the whole request was sent: {reason}',
     remedy: 'run the same command again; all commands are safe to repeat',
@@ -104,7 +104,7 @@ To investigate:
   quorate status`,
     exit: 5,
   },
-  'response-timed-out': {
+  'Q7504 response-timed-out': {
     title: 'No response in time',
     message: '{endpoint} accepted the request but did not respond: {reason} (after {elapsedMs} ms)',
     remedy: 'quorate status',
@@ -116,7 +116,7 @@ To investigate:
   quorate ssh NAME -- uptime           is the machine overloaded?`,
     exit: 5,
   },
-  'response-incomplete': {
+  'Q7505 response-incomplete': {
     title: 'Incomplete response',
     message: '{endpoint}: the response ended early: {reason}',
     remedy: 'run the same command again; all commands are safe to repeat',
@@ -127,7 +127,7 @@ To investigate:
   quorate status`,
     exit: 5,
   },
-  'api-request-refused': {
+  'Q7510 api-request-refused': {
     title: 'API server rejected the request',
     message: '{endpoint}: {what}: {status} {reason}: {message}',
     remedy: 'quorate status',
@@ -144,7 +144,7 @@ To investigate:
   quorate kubectl get --raw '/readyz?verbose'`,
     exit: 1,
   },
-  'etcd-request-refused': {
+  'Q7520 etcd-request-refused': {
     title: 'etcd rejected the request',
     message: '{endpoint}: {what}: {code}: {message}',
     remedy: 'quorate check',
@@ -161,7 +161,7 @@ To investigate:
   quorate status -o wide`,
     exit: 1,
   },
-  'etcd-outcome-unknown': {
+  'Q7521 etcd-outcome-unknown': {
     title: 'Outcome of an etcd request unknown',
     message: '{endpoint}: {what}: {code}: {message}; the request may or may not have taken effect',
     remedy: 'quorate status',
@@ -172,7 +172,7 @@ To investigate:
   quorate status -o wide       is there one leader, and do all members agree?`,
     exit: 5,
   },
-  'snapshot-damaged': {
+  'Q7522 snapshot-damaged': {
     title: 'Damaged snapshot',
     message: '{endpoint}: the snapshot is not usable: {reason}',
     remedy: 'take the snapshot again; if it fails again, use another member',

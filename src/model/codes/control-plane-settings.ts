@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q174 and Q452: flags, files and patches of the control plane and of etcd. */
 export const controlPlaneSettingCodes = {
-  'invalid-flag-file': {
+  'Q1740 invalid-flag-file': {
     title: 'Invalid file for the control plane',
     message: '{path}:{line}:{column}: {reason}',
     remedy: 'correct that file',
@@ -10,7 +10,7 @@ export const controlPlaneSettingCodes = {
 depends. The component checks the rest when it starts. If it fails then, it gets its previous files back.`,
     exit: 2,
   },
-  'unusable-control-plane-setting': {
+  'Q1741 unusable-control-plane-setting': {
     title: 'Flag, file or patch cannot be used',
     message: '{field} cannot be used',
     remedy: '{reason}',
@@ -19,7 +19,7 @@ that kubeadm requires, and change only static pods. Components of Kubernetes do 
 version no longer has, and the API server does not start with invalid flags for OIDC.`,
     exit: 2,
   },
-  'health-checks-need-anonymous': {
+  'Q1742 health-checks-need-anonymous': {
     title: 'Health checks need anonymous requests',
     message: 'with anonymous-auth=false, no API server would become ready: the kubelet and the load balancers check it without credentials',
     remedy: 'remove the flag, and limit anonymous requests to the health checks: quorate explain Q1742',
@@ -35,7 +35,7 @@ version no longer has, and the API server does not start with invalid flags for 
     - path: /healthz`,
     exit: 2,
   },
-  'unusable-etcd-setting': {
+  'Q1743 unusable-etcd-setting': {
     title: 'Setting of etcd cannot be used',
     message: '{field} cannot be used',
     remedy: '{reason}',
@@ -43,7 +43,7 @@ version no longer has, and the API server does not start with invalid flags for 
 member. So you cannot change these with flags.`,
     exit: 2,
   },
-  'even-members-allowed': {
+  'Q1744 even-members-allowed': {
     title: 'Even number of etcd members',
     message: '{count} etcd members survive the loss of {survives}, the same as {odd}. {cost}',
     remedy: 'use {odd} or {more} machines with the role etcd when you can',
@@ -54,7 +54,7 @@ With two members, the API stops while either is down, also during upgrades and o
 for good, you need quorate recover.`,
     exit: 2,
   },
-  'component-flag-rejected': {
+  'Q4520 component-flag-rejected': {
     title: 'Unknown flag or invalid value',
     message: '{program} rejects this flag: {complaint}',
     remedy: 'correct or remove {field}',
@@ -62,14 +62,14 @@ for good, you need quorate recover.`,
 version that the cluster will run, so a flag that a new version has removed stops the upgrade here.`,
     exit: 2,
   },
-  'etcd-quota-too-small': {
+  'Q4521 etcd-quota-too-small': {
     title: 'etcd quota below the size of the data',
     message: 'its etcd database has {sizeMiB} MiB. With the new quota of {quotaMiB} MiB, etcd would soon reject all writes',
     remedy: 'raise quota-backend-bytes in spec.etcd.extraArgs, or delete objects and run quorate etcd defrag',
     explain: 'A lower quota must leave a fifth of its space free. Without the flag, the quota is 4 GiB.',
     exit: 2,
   },
-  'backup-needs-keys': {
+  'Q4523 backup-needs-keys': {
     title: 'Backup needs other encryption keys',
     message: 'the data of the backup may need {keys}, which {path} does not have',
     remedy: 'add that after the present providers, then run the same command again. {where}',
@@ -77,7 +77,7 @@ version that the cluster will run, so a flag that a new version has removed stop
 so that file must be able to read everything that the former one could.`,
     exit: 2,
   },
-  'etcd-disk-not-mounted': {
+  'Q4524 etcd-disk-not-mounted': {
     title: 'Disk of etcd is not mounted',
     message: 'spec.etcd.ownDisk is set, but no file system is mounted at {folder}',
     remedy:
@@ -86,7 +86,7 @@ so that file must be able to read everything that the former one could.`,
 and the member waits for the disk instead of using the root file system.`,
     exit: 1,
   },
-  'etcd-data-hidden': {
+  'Q4525 etcd-data-hidden': {
     title: 'Data of etcd is hidden by a mount',
     message: 'the disk at {folder} has no data, and hides the data of the member below it',
     remedy:
@@ -95,7 +95,7 @@ and the member waits for the disk instead of using the root file system.`,
 no data. The hidden data is unchanged.`,
     exit: 1,
   },
-  'patch-rejected': {
+  'Q4527 patch-rejected': {
     title: 'kubeadm cannot apply a patch',
     message: 'kubeadm cannot apply {path}: {complaint}',
     remedy: 'correct that file',

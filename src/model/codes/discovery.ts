@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q83: finding and observing a cluster that quorate did not build. */
 export const discoveryCodes = {
-  'cluster-only-observed': {
+  'Q8301 cluster-only-observed': {
     title: 'The cluster is only observed',
     message: 'quorate only observes {cluster}, so this command does not work on it',
     remedy: 'take it over: quorate adopt {host}; if you mean another cluster, forget this one: quorate adopt --forget {cluster}',
@@ -10,7 +10,7 @@ export const discoveryCodes = {
 on it: status, check, backup, drill, heal, kubectl and ssh.`,
     exit: 1,
   },
-  'cluster-not-observable': {
+  'Q8302 cluster-not-observable': {
     title: 'The cluster cannot be observed',
     message: 'cannot observe a cluster from {host}: {reason}',
     remedy: 'name a control plane that runs: quorate adopt --observe USER@HOST. To see what is there: quorate doctor --ssh {host}',
@@ -18,7 +18,7 @@ on it: status, check, backup, drill, heal, kubectl and ssh.`,
 Kubernetes 1.30 or later. quorate doctor --ssh needs none of these.`,
     exit: 1,
   },
-  'observed-name-taken': {
+  'Q8303 observed-name-taken': {
     title: 'Another cluster has this name',
     message: 'this computer already knows {other} as {cluster}',
     remedy: 'choose another name: quorate adopt --observe {host} --name NAME',
@@ -26,7 +26,7 @@ Kubernetes 1.30 or later. quorate doctor --ssh needs none of these.`,
 counts only on this computer. quorate tells clusters apart by their certificate authority.`,
     exit: 1,
   },
-  'cluster-built-by-quorate': {
+  'Q8304 cluster-built-by-quorate': {
     title: 'quorate built this cluster',
     message: '{host} belongs to {cluster}, which quorate manages',
     remedy: 'quorate adopt {host}',
@@ -34,7 +34,7 @@ counts only on this computer. quorate tells clusters apart by their certificate 
 all commands work.`,
     exit: 1,
   },
-  'cluster-not-observed': {
+  'Q8305 cluster-not-observed': {
     title: 'No such observed cluster',
     message: 'this computer observes no cluster with the name {cluster}',
     remedy: '{remedy}',
@@ -42,7 +42,7 @@ all commands work.`,
 quorate manages.`,
     exit: 1,
   },
-  'host-not-surveyed': {
+  'Q8306 host-not-surveyed': {
     title: 'A machine could not be read',
     message: 'cannot read {address} ({roles}): {reason}',
     remedy: 'if it runs, make the login work and run the same command again',
@@ -51,7 +51,7 @@ host that you named, unless ssh_config has settings for the name of the node or 
 host key. If a machine needs another login, name it too: quorate adopt --observe USER@HOST OTHER@HOST2`,
     exit: 1,
   },
-  'kubeconfig-not-usable': {
+  'Q8307 kubeconfig-not-usable': {
     title: 'The kubeconfig cannot be used',
     message: 'cannot use {path}: {reason}',
     remedy: 'test it: kubectl --kubeconfig {path} get nodes',
@@ -60,7 +60,7 @@ verifies the certificate of the server, so it refuses insecure-skip-tls-verify. 
 right to list nodes are sufficient; with fewer rights, it says what it has not examined.`,
     exit: 1,
   },
-  'host-key-unknown-behind-jump': {
+  'Q8308 host-key-unknown-behind-jump': {
     title: 'Unknown SSH host key',
     message: 'the SSH host key of {unknown} is not in known_hosts',
     remedy: 'verify and accept it once: ssh -J {jump} -p {port} {user}@{address} true',

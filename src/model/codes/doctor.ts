@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q80: the input of doctor. Its findings have rules instead of codes. */
 export const doctorCodes = {
-  'doctor-path-unreadable': {
+  'Q8001 doctor-path-unreadable': {
     title: 'A path cannot be read',
     message: 'cannot read "{path}": {reason}',
     remedy: 'correct the path, or copy the files to a folder that you may read',
@@ -10,14 +10,14 @@ export const doctorCodes = {
 that path would look better than it is.`,
     exit: 2,
   },
-  'doctor-input-too-large': {
+  'Q8002 doctor-input-too-large': {
     title: 'Too much to examine',
     message: 'the given paths hold more than {limit}',
     remedy: 'name only the folders with configuration, such as /etc/haproxy /etc/keepalived /etc/kubernetes',
     explain: `doctor counts files and their sizes before it reads one, and refuses a folder that is too large to be configuration.`,
     exit: 2,
   },
-  'doctor-examined-nothing': {
+  'Q8003 doctor-examined-nothing': {
     title: 'Nothing was examined',
     message: 'doctor found no configuration that it can examine',
     remedy: 'name files of haproxy, nginx, keepalived, Corosync, Pacemaker, etcd, systemd or kubeadm, static pod manifests or kubeconfigs',
@@ -25,7 +25,7 @@ that path would look better than it is.`,
 file that is made from it.`,
     exit: 2,
   },
-  'unknown-doctor-rule': {
+  'Q8004 unknown-doctor-rule': {
     title: 'Unknown rule',
     message: 'doctor has no rule {rule}',
     remedy: '{guess}quorate explain rules lists all',

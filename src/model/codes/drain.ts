@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q407 and Q408: problems when machines are drained, rebooted or removed. */
 export const drainCodes = {
-  'pod-budget-never-met': {
+  'Q4070 pod-budget-never-met': {
     title: 'Disruption budget that never allows an eviction',
     message:
       'pod {pod} cannot be moved: its disruption budget {budget} ({rule}) allows no pod to be evicted, even when all {pods} are ready',
@@ -18,7 +18,7 @@ To fix it, do one of these:
 With one replica, the second option stops the application until its new pod is ready.`,
     exit: 1,
   },
-  'pod-with-several-budgets': {
+  'Q4071 pod-with-several-budgets': {
     title: 'Several disruption budgets for one pod',
     message: 'pod {pod} cannot be moved: more than one disruption budget selects it ({budgets})',
     remedy: 'delete all but one of them: kubectl -n {namespace} delete pdb NAME',
@@ -26,7 +26,7 @@ With one replica, the second option stops the application until its new pod is r
 reports this before it changes anything.`,
     exit: 1,
   },
-  'pods-without-controller': {
+  'Q4072 pods-without-controller': {
     title: 'Pods without a controller',
     message: 'no controller would start pod {pods} on another node',
     remedy: 'delete it (kubectl -n {namespace} delete pod {pod}), or add --accept-loss: then the pod {consequence}',
@@ -38,7 +38,7 @@ To see who created a pod:
   kubectl -n NAMESPACE get pod NAME -o yaml`,
     exit: 1,
   },
-  'no-node-for-pods': {
+  'Q4073 no-node-for-pods': {
     title: 'No other node for the pods',
     message: 'no other node can run the {pods} pods of {node}',
     remedy: 'uncordon or add another worker first: quorate machine uncordon NAME',
@@ -49,7 +49,7 @@ To see why a node accepts no pods:
   kubectl describe node NAME`,
     exit: 1,
   },
-  'volume-leaves-with-node': {
+  'Q4090 volume-leaves-with-node': {
     title: 'Volume that exists only on a machine that leaves',
     message: '{application} would lose its data: the volume of claim {claim} exists only on {node}',
     remedy:
@@ -61,7 +61,7 @@ If the application has the same data on other machines, such as a replicated dat
 StatefulSet then creates a new claim on another machine.`,
     exit: 1,
   },
-  'other-zone-drained': {
+  'Q4085 other-zone-drained': {
     title: 'Nodes of another zone are drained',
     message: '{machine} is not drained, because {nodes} in zone {zone} already runs no new pods',
     remedy: 'complete the work there first: quorate machine uncordon {node}',
@@ -69,7 +69,7 @@ StatefulSet then creates a new claim on another machine.`,
 failure in the third zone can stop all of them. So quorate drains several machines at once only in the same zone. Nothing was changed.`,
     exit: 1,
   },
-  'drain-timed-out': {
+  'Q4074 drain-timed-out': {
     title: 'Node not drained in time',
     message: 'the drain of {node} still waits for {reason} after {seconds} s',
     remedy: 'correct the cause and run the same command again; until then, {node} accepts new pods',
@@ -81,7 +81,7 @@ To find budgets that currently allow no eviction (ALLOWED DISRUPTIONS is 0):
   kubectl get pdb --all-namespaces`,
     exit: 1,
   },
-  'node-still-cordoned': {
+  'Q4075 node-still-cordoned': {
     title: 'Node still cordoned',
     message: 'the drain of {node} failed, and {node} could not be uncordoned: {reason}',
     remedy: 'quorate machine uncordon {node}',
@@ -89,14 +89,14 @@ To find budgets that currently allow no eviction (ALLOWED DISRUPTIONS is 0):
 requires a working API server.`,
     exit: 1,
   },
-  'node-not-registered': {
+  'Q4076 node-not-registered': {
     title: 'Unknown node',
     message: 'the cluster has no node {node}',
     remedy: 'list the nodes: quorate kubectl get nodes. A machine that is only a balancer or an etcd member has no node',
     explain: `Only machines with the role control-plane or worker run a kubelet, which registers the node.`,
     exit: 1,
   },
-  'reboot-stops-service': {
+  'Q4077 reboot-stops-service': {
     title: 'No replacement for a machine',
     message: '{machine} is the only {parts} of the cluster, so a reboot would cause an outage',
     remedy: 'add another machine with this role first, or reboot it anyway: --force',
@@ -105,7 +105,7 @@ requires a working API server.`,
 To list all single points of failure, run quorate config validate.`,
     exit: 1,
   },
-  'machine-not-rebooted': {
+  'Q4078 machine-not-rebooted': {
     title: 'Machine did not reboot in time',
     message: 'the machine did not respond over SSH within {minutes} minutes after its reboot',
     remedy: 'check its console. When it responds again, run the same command again to continue with the other machines',
@@ -113,7 +113,7 @@ To list all single points of failure, run quorate config validate.`,
 (/proc/sys/kernel/random/boot_id). If the machine is lost, use quorate machine replace.`,
     exit: 5,
   },
-  'node-not-ready-after-reboot': {
+  'Q4079 node-not-ready-after-reboot': {
     title: 'Node not ready after its reboot',
     message: 'the kubelet of this machine did not report a Ready node within {seconds} s after the reboot',
     remedy: 'read the log of the kubelet: quorate ssh {machine} -- journalctl -u kubelet -n 50. Then run the same command again',
@@ -121,7 +121,7 @@ To list all single points of failure, run quorate config validate.`,
 machine.`,
     exit: 5,
   },
-  'services-missing-after-reboot': {
+  'Q4091 services-missing-after-reboot': {
     title: 'No Services after a reboot',
     message: 'kube-proxy has not written its rules within {seconds} s after the reboot, so pods on this machine reach no Service',
     remedy: 'find the cause: quorate kubectl -n kube-system describe pods -l k8s-app=kube-proxy. Then run the same command again',
@@ -132,7 +132,7 @@ machine. This node stays cordoned.
 To restore the objects of kube-proxy: {apply}`,
     exit: 5,
   },
-  'left-machine-unreachable': {
+  'Q4080 left-machine-unreachable': {
     title: 'Removed machine does not respond',
     message: 'the machine was removed from the cluster, but its programs may still run, because quorate could not log in at {address}',
     remedy: 'keep the machine turned off. If it starts again, run there: systemctl disable --now kubelet keepalived',
@@ -142,7 +142,7 @@ node again, and its pods could write to volumes that other pods use now.
 Reinstall the machine before you use it in a cluster again.`,
     exit: 1,
   },
-  'left-machine-refuses': {
+  'Q4088 left-machine-refuses': {
     title: 'Address of a removed machine refuses the login',
     message: 'a host answers at {address}, but quorate cannot log in to remove the cluster from it: {reason}',
     remedy: 'repair the SSH login. If {name} no longer exists and another host has its address, run the same command with --gone {name}',
@@ -152,7 +152,7 @@ With --gone, quorate removes only the etcd member and the node of the machine, a
 the machine still works for the cluster (Q4089).`,
     exit: 5,
   },
-  'left-machine-runs': {
+  'Q4089 left-machine-runs': {
     title: 'Removed machine still runs',
     message: 'quorate cannot log in at {address} to remove the machine, but it still runs: {sign}',
     remedy: 'turn the machine off, or repair its SSH login; then run the same command again',
@@ -160,7 +160,7 @@ the machine still works for the cluster (Q4089).`,
 continue beside their replacements and write to the same volumes, and its load balancer could keep the virtual IP. So it stays in the cluster.`,
     exit: 1,
   },
-  'machines-not-in-file': {
+  'Q4084 machines-not-in-file': {
     title: 'Machines of the cluster are not in the file',
     message: 'the cluster has machines that are not in its file: {names}',
     remedy: 'add them to the file again, or remove them from the cluster: {remove}',
@@ -170,7 +170,7 @@ example in a merge, would remove hosts that serve users. quorate plan shows what
 If a machine has another address in the file, the host with the previous address leaves the cluster, too.`,
     exit: 2,
   },
-  'host-has-another-name': {
+  'Q4087 host-has-another-name': {
     title: 'Host has another name in the cluster',
     message: 'the host {address} is {known} in the cluster, but {name} in the file',
     remedy: 'keep the name {known}, or apply the file without {name} first: then the host leaves the cluster, and can join again as {name}',
@@ -181,7 +181,7 @@ The same applies if two machines exchange their addresses. Nothing was changed.
 An address also counts as known if the change that added it was not completed.`,
     exit: 2,
   },
-  'removal-of-last-machine': {
+  'Q4081 removal-of-last-machine': {
     title: 'Last machine of its role',
     message: 'the cluster would have no {role} without {names}',
     remedy: 'add another machine with this role first: quorate machine add NAME. To delete a lab cluster: quorate down',
@@ -189,7 +189,7 @@ An address also counts as known if the change that added it was not completed.`,
 one. Neither the file nor the cluster was changed.`,
     exit: 2,
   },
-  'removal-leaves-even-members': {
+  'Q4082 removal-leaves-even-members': {
     title: 'Even number of etcd members',
     message:
       'without {names}, etcd would have {members} members, an even number, which does not tolerate more failures than one member less',
@@ -201,7 +201,7 @@ one. Neither the file nor the cluster was changed.`,
 Neither the file nor the cluster was changed.`,
     exit: 2,
   },
-  'machine-exists': {
+  'Q4083 machine-exists': {
     title: 'Machine already exists',
     message: 'the file already has a machine {name} with the address {address}',
     remedy: 'choose another name, or give the machine another address: quorate machine replace {name} --address ADDRESS',

@@ -1,7 +1,7 @@
 import type { CodeEntries } from '../problem.js'
 
 export const drillRunCodes = {
-  'drill-not-confirmed': {
+  'Q6301 drill-not-confirmed': {
     title: 'Drill not confirmed',
     message: 'a drill on existing hosts needs the name of the cluster, {cluster}, but got {given}',
     remedy: 'type the name when asked, or add --yes {cluster}',
@@ -13,7 +13,7 @@ To see which machines are affected:
   quorate machines`,
     exit: 2,
   },
-  'drill-cluster-unhealthy': {
+  'Q6302 drill-cluster-unhealthy': {
     title: 'Cluster not healthy',
     message: '{open} of {total} checks of cluster {cluster} fail before the drill; the first: {first}',
     remedy:
@@ -24,7 +24,7 @@ and the second one can cost the quorum. A drill therefore starts only when all c
 To revert the faults of an earlier drill: quorate heal. To repair what is missing: {apply}`,
     exit: 4,
   },
-  'drill-during-change': {
+  'Q6306 drill-during-change': {
     title: 'Drill during an unfinished change',
     message: '{change} has not ended; a drill starts only when all machines match the file',
     remedy: 'complete the change first: {apply}',
@@ -34,7 +34,7 @@ necessary for the cluster to survive a failure. All checks can pass nevertheless
 --force-unhealthy starts the drill anyway.`,
     exit: 4,
   },
-  'drill-overloads-cluster': {
+  'Q6307 drill-overloads-cluster': {
     title: 'Cluster fails under the requests of the drill',
     message:
       'without any fault, {open} checks of cluster {cluster} fail while the drill sends its requests; the first: {first}. The drill stopped',
@@ -47,7 +47,7 @@ it could not distinguish a fault from the missing processor time.
 On existing hosts, find the busy machine: quorate check -o wide, then uptime on the machine that it names.`,
     exit: 4,
   },
-  'drill-redundancy-lost': {
+  'Q6303 drill-redundancy-lost': {
     title: 'Cluster did not recover',
     message: 'after {fault}, {open} checks of cluster {cluster} fail; the first: {first}. The drill stopped',
     remedy: 'read the report and quorate check -o wide, then repair the cluster: quorate heal, then {apply}',
@@ -63,7 +63,7 @@ To investigate:
 To fix it, run quorate heal, then {apply}. Then run the remaining faults with --only.`,
     exit: 4,
   },
-  'unknown-zone': {
+  'Q6304 unknown-zone': {
     title: 'Unknown zone',
     message: 'cluster {cluster} has no machine in zone {zone}; its zones are: {known}',
     remedy: 'use one of these zones, or remove --zone to drill all',
@@ -71,7 +71,7 @@ To fix it, run quorate heal, then {apply}. Then run the remaining faults with --
 zone of each machine.`,
     exit: 2,
   },
-  'run-directory-in-use': {
+  'Q6305 run-directory-in-use': {
     title: 'Run directory already in use',
     message: '{directory} already contains a recorded drill',
     remedy: 'choose another directory with --out, or remove --out',
@@ -82,7 +82,7 @@ To see the result of the recorded drill:
   quorate judge DIR`,
     exit: 2,
   },
-  'probe-invalid': {
+  'Q6504 probe-invalid': {
     title: 'Invalid probe',
     message: 'cannot probe {probe}: {reason}',
     remedy:
@@ -95,7 +95,7 @@ To see the result of the recorded drill:
 Nothing was changed.`,
     exit: 2,
   },
-  'probe-not-answering': {
+  'Q6505 probe-not-answering': {
     title: 'Application not ready',
     message: '{probe} is not ready {when}: {reason}',
     remedy: 'look at its pods with quorate kubectl get pods -A -o wide, and run the command again when it answers, or without --probe',
@@ -106,7 +106,7 @@ A drill also waits after each fault until the application answers and its replic
 does not happen, the drill stops, because the next fault could take the last replica.`,
     exit: 4,
   },
-  'computer-slow': {
+  'Q6506 computer-slow': {
     title: 'Slow computer',
     message:
       'this computer has {percent} % of the processor power that the timing profile fast needs for a lab, so the built-in cluster gets the profile standard',

@@ -1,7 +1,7 @@
 import type { CodeEntries } from '../problem.js'
 
 export const drillCodes = {
-  'unknown-fault': {
+  'Q6001 unknown-fault': {
     title: 'Unknown fault',
     message: 'unknown fault {name}',
     remedy: 'list all faults and categories: quorate drill --list',
@@ -10,7 +10,7 @@ network, storage, overload. The two control experiments always run, because they
 outage.`,
     exit: 2,
   },
-  'fault-preparation-failed': {
+  'Q6010 fault-preparation-failed': {
     title: 'Fault preparation failed',
     message: '{fault}: could not prepare the machine: {said}',
     remedy: 'run quorate heal to revert the preparation, then check the machine and drill again',
@@ -23,7 +23,7 @@ To investigate:
 The machine needs systemd, nft, flock and curl. quorate installs them in a lab.`,
     exit: 1,
   },
-  'fault-injection-failed': {
+  'Q6011 fault-injection-failed': {
     title: 'Fault injection failed',
     message: '{fault}: could not inject the fault: {said}',
     remedy: 'run quorate heal to revert what was changed',
@@ -33,7 +33,7 @@ netdev egress, loop devices). The reason above is the output of the machine.
 To fix it: run quorate check first. A drill needs a healthy cluster.`,
     exit: 1,
   },
-  'fault-not-reverted': {
+  'Q6013 fault-not-reverted': {
     title: 'Fault not reverted',
     message: '{fault}: could not revert the fault: {said}',
     remedy: 'run quorate heal to try again; the timer on the machine also keeps trying',
@@ -46,7 +46,7 @@ To investigate:
 To fix it: run quorate heal when the other machines are healthy.`,
     exit: 1,
   },
-  'fault-needs-lab': {
+  'Q6015 fault-needs-lab': {
     title: 'Fault available only in a lab',
     message: '{fault}: only available on machines that quorate created on this computer',
     remedy: 'leave this fault out, or drill the same file in a lab: quorate up prod.yaml, then QUORATE_PLACE=lab quorate drill prod.yaml',
@@ -55,7 +55,7 @@ that only for the machines that it created. On existing hosts, a drill skips the
 report.`,
     exit: 2,
   },
-  'ambiguous-machine-name': {
+  'Q6016 ambiguous-machine-name': {
     title: 'Machine name used in both clusters',
     message: '{cluster} and its host cluster {host} both have a machine called {machine}',
     remedy: 'rename the machines of {cluster} so that the names are unique, for example g-1 instead of m-1',
@@ -63,7 +63,7 @@ report.`,
 host cluster. Reports and commands identify machines by name. Nothing was changed.`,
     exit: 2,
   },
-  'load-client-start-failed': {
+  'Q6501 load-client-start-failed': {
     title: 'Measurement process did not start',
     message: 'the process that measures client requests did not start: {reason}',
     remedy: 'see the reason above; in a lab, the process needs root and nsenter (package util-linux)',
@@ -74,7 +74,7 @@ To check that the lab is running:
   ls /run/netns`,
     exit: 1,
   },
-  'load-client-ended': {
+  'Q6502 load-client-ended': {
     title: 'Measurement process stopped',
     message: 'the process that measures client requests stopped: {reason}',
     remedy: 'run quorate heal to revert the current fault, then run the drill again',
@@ -85,7 +85,7 @@ To check:
   journalctl -k | grep -i 'out of memory'`,
     exit: 1,
   },
-  'api-unreachable': {
+  'Q6503 api-unreachable': {
     title: 'The API does not answer',
     message: 'no API server of {cluster} answered within {seconds} s, so nothing can be measured: {reason}',
     remedy: 'run quorate check to see which part is down. To start it: {apply}',

@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q433: edits of managed files and objects, and files that are taken back. */
 export const editCodes = {
-  'edit-in-the-way': {
+  'Q4331 edit-in-the-way': {
     title: 'A change would overwrite an edit',
     message: 'somebody changed {of}, and quorate has a new version',
     remedy: 'quorate plan shows both changes. Undo the edit, or add --overwrite, which sets it aside',
@@ -10,7 +10,7 @@ export const editCodes = {
 file or an object while a command runs. The edit is still there.`,
     exit: 1,
   },
-  'edit-set-aside': {
+  'Q4332 edit-set-aside': {
     title: 'An edit was overwritten',
     message: 'replacing the edited {of}; the edited version is in {folder}',
     remedy: 'make the edit again if you still need it',
@@ -18,7 +18,7 @@ file or an object while a command runs. The edit is still there.`,
 folder, on the machine that the warning names. Only root can read the folder.`,
     exit: 1,
   },
-  'unrecorded-set-aside': {
+  'Q4333 unrecorded-set-aside': {
     title: 'Something without a record was replaced',
     message: 'replacing {of}, last written by an earlier version of quorate; the previous content is in {folder}',
     remedy: 'if you had edited any of these, make the edit again; it is kept from now on',
@@ -27,7 +27,7 @@ record, so their own content cannot be distinguished from an edit. quorate repla
 machine that the warning names. This happens once.`,
     exit: 1,
   },
-  'configuration-taken-back': {
+  'Q4334 configuration-taken-back': {
     title: 'A new configuration was taken back',
     message: '{unit} did not become healthy with the new files ({reason}). It runs again with the previous {files}. Its log:\n{log}',
     remedy: 'correct the cause in the cluster file or on the machine, then run the same command again',
@@ -42,7 +42,7 @@ A drop-in of your own can conflict with a new file. To list all files of a unit:
   quorate ssh MACHINE -- systemctl cat UNIT`,
     exit: 1,
   },
-  'take-back-failed': {
+  'Q4335 take-back-failed': {
     title: 'A unit is healthy neither with the new nor with the previous files',
     message:
       '{unit} did not become healthy with the new files ({reason}), and going back to the previous {files} did not help ({failures}). Its log:\n{log}',
@@ -52,7 +52,7 @@ them, or something else on the machine, such as a full disk or a port in use. Th
 machine.`,
     exit: 1,
   },
-  'address-leaves-pool': {
+  'Q4336 address-leaves-pool': {
     title: 'A Service would lose its address',
     message: '{application} has the address {address}, which is not in the new spec.loadBalancer.addressPool',
     remedy: 'add {address}/32 to the pool, or add --accept-loss and tell the clients the new address',
@@ -60,7 +60,7 @@ machine.`,
 and none if it asks for this one. Clients and DNS records that use the address stop working.`,
     exit: 1,
   },
-  'address-loses-metallb': {
+  'Q4337 address-loses-metallb': {
     title: 'A Service would lose its address with MetalLB',
     message: '{application} has the address {address} from MetalLB, which would be removed because the file has no spec.loadBalancer',
     remedy: 'put spec.loadBalancer back, change the type of the Service, or add --accept-loss',

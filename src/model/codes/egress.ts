@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q176 and Q453: registries, the HTTP proxy and further firewall ports. */
 export const egressCodes = {
-  'invalid-registry': {
+  'Q1760 invalid-registry': {
     title: 'Invalid setting of a registry',
     message: '{field}: {why}',
     remedy: 'correct it; quorate config explain spec.registries describes the fields',
@@ -10,7 +10,7 @@ export const egressCodes = {
 of a mirror belongs in an entry for the host of that mirror.`,
     exit: 2,
   },
-  'invalid-proxy': {
+  'Q1761 invalid-proxy': {
     title: 'Invalid setting of the proxy',
     message: '{field}: {why}',
     remedy: 'correct or remove it; quorate config explain spec.proxy describes the fields',
@@ -18,14 +18,14 @@ of a mirror belongs in an entry for the host of that mirror.`,
 and if the proxy needs no password.`,
     exit: 2,
   },
-  'invalid-firewall-port': {
+  'Q1762 invalid-firewall-port': {
     title: 'Invalid firewall port',
     message: '{field}: {why}',
     remedy: 'write it like { port: 8000-8080, from: [10.0.0.0/8] }',
     explain: 'Each entry opens a port or a range of ports, for addresses and subnets. Names of hosts are not possible.',
     exit: 2,
   },
-  'password-kept': {
+  'Q4530 password-kept': {
     title: 'Password not compared',
     message: 'cannot read {field} from {source}: {reason}. Machines keep the password that they have',
     remedy: 'to change the password, provide it and run {apply}. sudo passes a variable on with --preserve-env=NAME',
@@ -33,7 +33,7 @@ and if the proxy needs no password.`,
 change. So operators who do not have it can make all other changes.`,
     exit: 1,
   },
-  'owner-has-mirrors': {
+  'Q4531 owner-has-mirrors': {
     title: 'containerd has mirrors of its own',
     message: '{path} has registry.mirrors, which containerd rejects together with spec.registries',
     remedy: 'move these mirrors to spec.registries, delete them from {path} without restarting containerd, then run {apply}',
@@ -41,7 +41,7 @@ change. So operators who do not have it can make all other changes.`,
 spec.registries uses folders. Your own folders, such as those in /etc/containerd/certs.d, stay in use.`,
     exit: 1,
   },
-  'owner-verifies-images': {
+  'Q4532 owner-verifies-images': {
     title: 'containerd verifies images',
     message: 'with spec.registries, containerd would no longer run the image verifiers in {path}',
     remedy: 'remove spec.registries, and configure the registries in /etc/containerd on each host',
@@ -49,7 +49,7 @@ spec.registries uses folders. Your own folders, such as those in /etc/containerd
 pulls do not run image verifiers.`,
     exit: 1,
   },
-  'firewalld-ports-stay-closed': {
+  'Q4533 firewalld-ports-stay-closed': {
     title: 'firewalld ignores further ports',
     message: 'firewalld manages the firewall, so spec.firewall.ports does not open {ports} for clients outside the cluster',
     remedy:

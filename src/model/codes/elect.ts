@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q79: elections (quorate elect). */
 export const electCodes = {
-  'lock-options-invalid': {
+  'Q7901 lock-options-invalid': {
     title: 'Invalid lock options',
     message: '{what}',
     remedy: 'quorate elect --help',
@@ -14,7 +14,7 @@ export const electCodes = {
 With https, --cacert is required. --cert and --key must be used together. Nothing was started.`,
     exit: 2,
   },
-  'duration-invalid': {
+  'Q7902 duration-invalid': {
     title: 'Invalid duration',
     message: 'cannot use {what}: {rule}',
     remedy: 'quorate elect --lock NAME --ttl 5s ... -- COMMAND',
@@ -28,7 +28,7 @@ applies instead, and the lock stays held.
 Nothing was started.`,
     exit: 2,
   },
-  'lock-credentials-invalid': {
+  'Q7903 lock-credentials-invalid': {
     title: 'Cannot use the credentials for the lock',
     message: '{path}: {reason}',
     remedy: 'use existing files that you can read and that contain the credentials of the store',
@@ -47,7 +47,7 @@ token into a kubeconfig.
 Nothing was started.`,
     exit: 2,
   },
-  'elected-command-not-started': {
+  'Q7904 elected-command-not-started': {
     title: 'Cannot start COMMAND',
     message: '{command}: {reason}',
     remedy: 'write the full path of the program after --',
@@ -60,7 +60,7 @@ To investigate:
 quorate checks the program before the election, so that no machine is elected that cannot run it.`,
     exit: 2,
   },
-  'lock-store-unsupported': {
+  'Q7905 lock-store-unsupported': {
     title: 'Store not supported for locks',
     message: '{endpoint}: {reason}',
     remedy: 'use a real etcd, or a Kubernetes API server that keeps its objects in etcd',
@@ -74,7 +74,7 @@ To investigate:
 Nothing was started.`,
     exit: 1,
   },
-  'status-file-not-written': {
+  'Q7906 status-file-not-written': {
     title: 'Cannot write the status file',
     message: '{path}: {reason}',
     remedy: 'use a file in an existing directory that you can write to, for example /run/quorate/NAME.json',
@@ -84,7 +84,7 @@ add RuntimeDirectory=quorate to the unit to create /run/quorate.
 Nothing was started.`,
     exit: 2,
   },
-  'lock-store-unreachable': {
+  'Q7907 lock-store-unreachable': {
     title: 'Lock store unreachable',
     message: 'could not read the holder of {lock} from {endpoint}: {reason}',
     remedy: 'check the addresses, and that the store has a quorum',

@@ -3,7 +3,7 @@ import { entry } from './check.js'
 
 /** The names of the API in a running cluster. */
 export const endpointNameCodes = {
-  'endpoint-name-in-use': {
+  'Q4501 endpoint-name-in-use': {
     title: 'Kubeconfigs use a name that the file removes',
     message: 'kubeconfigs from quorate use {name}, and would stop working; nothing was changed',
     remedy: 'keep {name} in spec.endpoint.extraNames until all users have a new kubeconfig, or add --accept-loss',
@@ -12,7 +12,7 @@ refuse the connection. Move the name to spec.endpoint.extraNames, apply the file
 quorate kubeconfig. Then remove the name.`,
     exit: 1,
   },
-  'endpoint-name-removed': {
+  'Q4502 endpoint-name-removed': {
     title: 'Name of the API removed',
     message: 'the certificates of the API servers lose {names}, so kubeconfigs with such a server stop working',
     remedy: 'give their users a new one: quorate kubeconfig. To keep a name, write it in spec.endpoint.extraNames',
@@ -20,7 +20,7 @@ quorate kubeconfig. Then remove the name.`,
 clients use. Nodes and pods use none of them.`,
     exit: 1,
   },
-  'endpoint-name-leads-elsewhere': entry(
+  'Q5408 endpoint-name-leads-elsewhere': entry(
     'Name does not lead to the API',
     'correct the DNS records of {name}. Until then, quorate kubectl works without them',
     `Kubeconfigs of users contain spec.endpoint.name. quorate resolves it on this computer. Each address must be one

@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q430 and Q442: pods that cannot leave their node or could not start again, and a reboot that fails after the drain. */
 export const evictionCodes = {
-  'last-replica-without-place': {
+  'Q4301 last-replica-without-place': {
     title: 'Application without another node',
     message: '{application} would lose its last ready replica on {node}, because no other node fits ({why})',
     remedy: 'give it another node or another replica, or add --accept-loss: then it {consequence}',
@@ -14,7 +14,7 @@ With --accept-loss, a reboot or an upgrade leaves the pod on its node, where it 
 removal evicts it, and its replacement stays Pending until a node fits.`,
     exit: 1,
   },
-  'pods-return-to-node': {
+  'Q4302 pods-return-to-node': {
     title: 'Pods return to a cordoned node',
     message:
       'pods started on {node} again after their eviction, because they tolerate the taint node.kubernetes.io/unschedulable or set nodeName: {pods}',
@@ -23,7 +23,7 @@ removal evicts it, and its replacement stays Pending until a node fits.`,
 scheduler can then put the replacement of an evicted pod on the same node. quorate does not evict it again. All other pods have left.`,
     exit: 1,
   },
-  'pods-held-by-silent-node': {
+  'Q4303 pods-held-by-silent-node': {
     title: 'Pods on a node that does not report',
     message: 'the kubelet of {node} does not report, so these pods have not moved: {pods}',
     remedy: 'start the kubelet (quorate ssh {node} -- systemctl start kubelet). If the machine is dead: quorate machine fence {node}',
@@ -33,7 +33,7 @@ attached, because the pod may still run and write. The node stays cordoned.
 quorate machine fence makes sure that the machine is off, and then releases its pods and volumes.`,
     exit: 1,
   },
-  'reboot-refused': {
+  'Q4304 reboot-refused': {
     title: 'Machine refuses to reboot',
     message: 'systemctl reboot failed, so the services of the machine were started again: {reason}',
     remedy: 'see what prevents it: quorate ssh {machine} -- systemd-inhibit --list. Then run the same command again',
@@ -41,7 +41,7 @@ quorate machine fence makes sure that the machine is off, and then releases its 
 pods again, and quorate reboots no other machine.`,
     exit: 1,
   },
-  'pod-not-recreated': {
+  'Q4421 pod-not-recreated': {
     title: 'Pod that its controller could not create again',
     message: 'pod {pod} runs, but {application} could not start another one: {reason}',
     remedy: 'remove this cause, or use --accept-loss',
@@ -54,7 +54,7 @@ quorate asks the API server for such a pod in a dry run, which stores nothing. T
   kubectl -n NAMESPACE get resourcequotas,limitranges`,
     exit: 1,
   },
-  'webhook-blocks-itself': {
+  'Q4422 webhook-blocks-itself': {
     title: 'Admission webhook that must admit its own pod',
     message: 'pod {pod} is the only server of the webhook {webhook}, which would have to admit its successor',
     remedy: 'add a second replica, or exclude the namespace {namespace} in the namespaceSelector of the webhook',

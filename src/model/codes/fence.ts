@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q431: machines that are fenced. */
 export const fenceCodes = {
-  'fenced-machine-runs': {
+  'Q4310 fenced-machine-runs': {
     title: 'Machine to be fenced still runs',
     message: '{machine} is not fenced, because {sign}',
     remedy: 'turn it off and run the same command again. To move the pods of a working machine: quorate machine drain {machine}',
@@ -10,7 +10,7 @@ export const fenceCodes = {
 same volumes. Nothing was changed.`,
     exit: 1,
   },
-  'fence-not-released': {
+  'Q4311 fence-not-released': {
     title: 'Pods or volumes of a fenced machine remain',
     message: '{node} is fenced, but after {minutes} minutes without progress Kubernetes has not released: {open}',
     remedy:
@@ -19,7 +19,7 @@ same volumes. Nothing was changed.`,
 asks the storage driver to detach their volumes. The taint stays.`,
     exit: 5,
   },
-  'fenced-machine-not-back': {
+  'Q4312 fenced-machine-not-back': {
     title: 'Fenced machine is not back',
     message: '{machine} stays fenced, because {reason}',
     remedy:

@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q444: the guards and the baseline of a change. */
 export const guardCodes = {
-  'machine-at-other-address': {
+  'Q4441 machine-at-other-address': {
     title: 'Address belongs to another machine',
     message: 'the file gives {name} the address {address}, but that host {found}; nothing was changed',
     remedy: 'correct the address in the file. quorate plan shows how the file differs from the cluster',
@@ -12,7 +12,7 @@ Otherwise a command for one machine could reach another one.
 To move a machine to another host, use quorate machine replace NAME --address ADDRESS.`,
     exit: 1,
   },
-  'replacement-is-down': {
+  'Q4442 replacement-is-down': {
     title: 'Replacement for a machine does not serve',
     message: 'without {machine}, the cluster lacks a working {part}, because this does not serve: {down}; nothing was changed',
     remedy: 'see why with quorate check, and repair that first',
@@ -20,7 +20,7 @@ To move a machine to another host, use quorate machine replace NAME --address AD
 load balancer (with Pacemaker, a majority of them), another worker. Other failures do not prevent a reboot.`,
     exit: 1,
   },
-  'worker-left-out': {
+  'Q4443 worker-left-out': {
     title: 'Worker left out',
     message: '{machine} does not serve, so this command leaves it out and does not wait for it',
     remedy: 'when it is back: {apply}. If it is lost: quorate machine remove {machine}',
@@ -30,7 +30,7 @@ apply the file again, so it may lack the routes to nodes that have joined meanwh
 To start its StatefulSet pods elsewhere, use quorate machine fence.`,
     exit: 5,
   },
-  'edit-kept': {
+  'Q4444 edit-kept': {
     title: 'Edit by hand is kept',
     message: 'somebody changed {of}; it stays as it is',
     remedy: 'see the difference: quorate plan',
@@ -38,7 +38,7 @@ To start its StatefulSet pods elsewhere, use quorate machine fence.`,
 and shows the difference. With --overwrite, it sets your version aside and writes its own.`,
     exit: 1,
   },
-  'worse-than-before': {
+  'Q4445 worse-than-before': {
     title: 'Check fails since the change',
     message: 'this check passed before the command, and fails now: {claim} ({evidence})',
     remedy: 'see whether it lasts: quorate check',
@@ -46,7 +46,7 @@ and shows the difference. With --overwrite, it sets your version aside and write
 again by themselves, for example when a moved pod has become ready.`,
     exit: 4,
   },
-  'reboot-not-survived': {
+  'Q4446 reboot-not-survived': {
     title: 'Machine would not serve after a reboot',
     message: 'this check fails: {claim} ({evidence}); nothing was changed',
     remedy: 'quorate check names the repair. To reboot anyway: --force',

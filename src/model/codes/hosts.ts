@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q406: hosts that already run other software or serve users. */
 export const hostCodes = {
-  'service-in-use': {
+  'Q4060 service-in-use': {
     title: 'Service in use',
     message: '{units} already runs on this machine with a configuration that quorate did not write',
     remedy:
@@ -14,7 +14,7 @@ If you stop the service, quorate replaces its configuration and keeps the old fi
 .before-quorate.`,
     exit: 1,
   },
-  'virtual-ip-manager-in-use': {
+  'Q4640 virtual-ip-manager-in-use': {
     title: 'Cluster manager in use',
     message: '{manager} on this machine serves another purpose: {sign}',
     remedy: 'give the role balancer to another machine, or keep the virtual IP with another value of spec.balancer',
@@ -27,7 +27,7 @@ Then delete /etc/corosync/authkey.
 The configuration from Debian's package, with one node and no resources, does not count as another purpose.`,
     exit: 1,
   },
-  'update-needs-majority': {
+  'Q4641 update-needs-majority': {
     title: 'Too few balancers for an update',
     message: '{manager} needs {needed} balancers, and runs on {others} besides {machine}',
     remedy: 'repair the other balancers with {apply}, then run the same command again',
@@ -35,7 +35,7 @@ The configuration from Debian's package, with one node and no resources, does no
       'An update restarts the programs that move the virtual IP. If too few balancers remain meanwhile, none of them has the address.',
     exit: 1,
   },
-  'address-on-no-interface': {
+  'Q4061 address-on-no-interface': {
     title: 'Address on no interface',
     message: 'no network interface of this machine has the address {address}',
     remedy: 'compare with the output of: ip -4 address show; then correct the address of {machine} in the file',
@@ -44,7 +44,7 @@ translates, such as a floating IP of a cloud, is on no interface. In that case, 
 (balancer: external) or balancer: node-local.`,
     exit: 1,
   },
-  'host-not-inspected': {
+  'Q4066 host-not-inspected': {
     title: 'Host not inspected',
     message: 'this new host responds only now, after the others were inspected; nothing was installed on it',
     remedy: 'run the same command again, which inspects it first. To only inspect it: quorate preflight',
@@ -52,7 +52,7 @@ translates, such as a floating IP of a cloud, is on no interface. In that case, 
 that does not respond then does not prevent changes to the rest of a running cluster.`,
     exit: 5,
   },
-  'clock-far-off': {
+  'Q4068 clock-far-off': {
     title: 'Clocks too far apart',
     message: 'the clock of {machine} is {off} the clock of this computer',
     remedy:
@@ -66,7 +66,7 @@ If the message names all machines, the clock of this computer is wrong. Frequent
 empty battery of the clock.`,
     exit: 1,
   },
-  'host-lock-lost': {
+  'Q4062 host-lock-lost': {
     title: 'Lock on the hosts lost',
     message: 'this command no longer holds the lock on the hosts, so it stopped: {reason}',
     remedy: 'make sure that no other operator changes the cluster, then run the same command again; it continues where it stopped',
@@ -76,7 +76,7 @@ example because this computer was suspended or lost its network, another operato
 A script that was already running on a host was completed. After that, nothing was changed.`,
     exit: 1,
   },
-  'host-lock-failed': {
+  'Q4069 host-lock-failed': {
     title: 'Hosts cannot be locked',
     message: 'no host took the lock that keeps a second operator out, so nothing was changed: {reason}',
     remedy: 'if the reason is a full disk, free space in /run on the hosts. Then run the same command again',
@@ -85,7 +85,7 @@ the cluster at the same time. The hosts responded, but none of them wrote the fi
 or that the hosts are too busy to respond in time.`,
     exit: 1,
   },
-  'hosts-not-left': {
+  'Q4225 hosts-not-left': {
     title: 'Cluster not removed from all hosts',
     message: 'parts of the cluster {cluster} remain on {hosts}',
     remedy: 'run the same command again when these hosts respond. If some will never start again, add: --gone {gone}',
@@ -94,7 +94,7 @@ prove to the remaining hosts that they belong to this cluster. With --gone, it a
 cluster with the same name can be created.`,
     exit: 1,
   },
-  'field-cannot-change': {
+  'Q4063 field-cannot-change': {
     title: 'Field cannot change',
     message: '{field} of a running cluster cannot change from {was} to {now}',
     remedy: 'set {field} to {was} again. To use {now}, create another cluster and move the workload there',
@@ -104,7 +104,7 @@ Parts of the cluster could no longer reach each other. Nothing was changed.
 You can create a lab cluster again with the new value: quorate down, then quorate up.`,
     exit: 1,
   },
-  'etcd-cannot-move': {
+  'Q4064 etcd-cannot-move': {
     title: 'etcd cannot move',
     message: 'the data of this cluster is in {was}; the file names {now}, which does not have this data',
     remedy: 'restore the previous etcd settings in the file. For the possible moves, see: quorate explain etcd-cannot-move',
@@ -120,7 +120,7 @@ You can change the endpoints of an external etcd cluster if at least one of them
 next change.`,
     exit: 1,
   },
-  'role-cannot-be-taken': {
+  'Q4086 role-cannot-be-taken': {
     title: 'Machine cannot lose this role',
     message: 'a machine of a running cluster cannot lose the role {role}',
     remedy:
@@ -130,7 +130,7 @@ next change.`,
 You can also edit the file: remove the machine and apply the file, then add it with its new roles and apply the file again.`,
     exit: 1,
   },
-  'endpoint-in-use': {
+  'Q4065 endpoint-in-use': {
     title: 'Endpoint in use',
     message: 'clients and nodes use the endpoint {was}; with {now} they would lose the connection',
     remedy: '{next}',
@@ -142,7 +142,7 @@ To move to a new address, both must lead to the API for a while. Apply the file 
   3. endpoint: { address: NEW }                      when no client uses the previous address any more`,
     exit: 1,
   },
-  'router-id-in-use': {
+  'Q4067 router-id-in-use': {
     title: 'VRRP router ID in use',
     message: 'the balancers of {address} use the VRRP router ID {was}; with {now}, several of them would take the address',
     remedy: 'set {field} to {was}',

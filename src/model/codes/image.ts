@@ -1,7 +1,7 @@
 import type { CodeEntries } from '../problem.js'
 
 export const imageCodes = {
-  'image-source-unknown': {
+  'Q2501 image-source-unknown': {
     title: 'No such archive',
     message: '{source} is neither a file nor the name of an image',
     remedy: 'check the path; to create an archive: docker save -o web.tar web:1.0',
@@ -10,7 +10,7 @@ that ends like an archive is never looked up in a registry. To load a folder in 
   tar -cf web.tar -C FOLDER .`,
     exit: 2,
   },
-  'image-archive-invalid': {
+  'Q2502 image-archive-invalid': {
     title: 'Archive cannot be read',
     message: 'cannot load {source}: {reason}',
     remedy: 'copy the archive again, or create it with docker save, podman save or skopeo copy',
@@ -18,21 +18,21 @@ that ends like an archive is never looked up in a registry. To load a folder in 
 the format of OCI or Docker, plain or compressed with gzip. The result of docker export is a file system, not an image.`,
     exit: 2,
   },
-  'image-without-name': {
+  'Q2503 image-without-name': {
     title: 'Image has no name',
     message: '{source} does not contain the name of its image',
     remedy: 'add the name that pods use, for example --name web:1.0',
     explain: `Pods find an image by its name. An archive has none if the image was saved by its ID, or if it has only a tag.`,
     exit: 2,
   },
-  'image-name-ambiguous': {
+  'Q2504 image-name-ambiguous': {
     title: 'Several images for one name',
     message: '{source} contains several images that would be called {name}',
     remedy: 'remove --name, or save each image to its own archive',
     explain: `A name refers to one image. --name therefore needs an archive with a single image.`,
     exit: 2,
   },
-  'image-for-other-processor': {
+  'Q2505 image-for-other-processor': {
     title: 'Image for another processor type',
     message: '{source} is for {has}, but the machines need {needs}',
     remedy: 'build or pull the image with --platform {needs}',
@@ -40,7 +40,7 @@ the format of OCI or Docker, plain or compressed with gzip. The result of docker
 end with "exec format error".`,
     exit: 2,
   },
-  'image-not-pulled': {
+  'Q2506 image-not-pulled': {
     title: 'Image not pulled',
     message: 'cannot pull {source}: {reason}',
     remedy: 'check the name and the access to the registry, or load an archive of the image',
@@ -51,7 +51,7 @@ To try the same without quorate:
   skopeo inspect docker://IMAGE`,
     exit: 1,
   },
-  'image-of-system': {
+  'Q2507 image-of-system': {
     title: 'Image belongs to the cluster',
     message: 'not loaded, because the cluster itself runs an image of this name: {names}',
     remedy: 'to use your image in your own pods, give it another name with --name',
@@ -59,7 +59,7 @@ To try the same without quorate:
 nodes at once could stop the cluster. quorate upgrade changes these images, one machine after another.`,
     exit: 2,
   },
-  'images-differ-on-machine': {
+  'Q2508 images-differ-on-machine': {
     title: 'Images of a machine not updated',
     message: 'the loaded images were not updated on {machine}: {reason}',
     remedy: 'repair the machine, then run {apply}; quorate image list shows what is missing',
@@ -67,7 +67,7 @@ nodes at once could stop the cluster. quorate upgrade changes these images, one 
 that it lacks. Until then, pods on this node must pull their image from a registry.`,
     exit: 1,
   },
-  'image-not-loaded': {
+  'Q2509 image-not-loaded': {
     title: 'Image not loaded',
     message: '{name} was not loaded into cluster {cluster} from this computer',
     remedy: 'quorate image list',
@@ -75,7 +75,7 @@ that it lacks. Until then, pods on this node must pull their image from a regist
 their space.`,
     exit: 2,
   },
-  'image-in-use': {
+  'Q2510 image-in-use': {
     title: 'Image may be in use',
     message: '{name} was not removed; pods that use it: {users}',
     remedy: 'change or delete these pods first, or add --force',
@@ -83,14 +83,14 @@ their space.`,
 the image.`,
     exit: 1,
   },
-  'image-store-damaged': {
+  'Q2511 image-store-damaged': {
     title: 'Loaded images damaged',
     message: 'the loaded images in {folder} are damaged: {reason}',
     remedy: 'delete that folder and load the images again; the nodes keep theirs',
     explain: `The state directory has a copy of each loaded image for nodes that join later. A file of it was changed or deleted.`,
     exit: 1,
   },
-  'lab-cannot-pull': {
+  'Q2512 lab-cannot-pull': {
     title: 'Lab cannot pull images',
     message: 'pods cannot pull images from registries, because skopeo could not be installed: {reason}',
     remedy: 'install the package skopeo, or use quorate image load ARCHIVE',

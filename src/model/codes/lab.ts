@@ -1,7 +1,7 @@
 import type { CodeEntries } from '../problem.js'
 
 export const labCodes = {
-  'root-required': {
+  'Q3501 root-required': {
     title: 'Root required',
     message: 'creating machines on this computer requires root (for network namespaces, mounts and cgroups)',
     remedy: 'run the command as root: sudo quorate up',
@@ -9,7 +9,7 @@ export const labCodes = {
 existing hosts over SSH, does not need root on this computer.`,
     exit: 2,
   },
-  'lab-has-one-subnet': {
+  'Q3514 lab-has-one-subnet': {
     title: 'A lab has one subnet',
     message: 'a lab has no router, so it cannot have the subnets of spec.network.zoneSubnets',
     remedy:
@@ -18,7 +18,7 @@ existing hosts over SSH, does not need root on this computer.`,
 the real network needs, and would prove nothing about them.`,
     exit: 2,
   },
-  'machine-boot-timed-out': {
+  'Q3503 machine-boot-timed-out': {
     title: 'Machine did not boot',
     message: 'the machine did not answer over SSH within {seconds} s; last console output: {console}',
     remedy: 'read the console log with less {log}, then run quorate down and quorate up',
@@ -26,7 +26,7 @@ the real network needs, and would prove nothing about them.`,
 missing kernel feature (overlayfs, veth, bridge).`,
     exit: 1,
   },
-  'network-namespace-taken': {
+  'Q3504 network-namespace-taken': {
     title: 'Network namespace already exists',
     message: 'the network namespace {namespace} exists, but this lab did not create it',
     remedy: 'if nothing else uses it, delete it: ip netns delete {namespace}',
@@ -34,14 +34,14 @@ missing kernel feature (overlayfs, veth, bridge).`,
 it did not create.`,
     exit: 1,
   },
-  'lab-not-running': {
+  'Q3505 lab-not-running': {
     title: 'Lab not running',
     message: 'the lab of {cluster} is not running',
     remedy: 'quorate up',
     explain: `Lab machines stop when this computer restarts. quorate up starts them again with their disks.`,
     exit: 1,
   },
-  'lab-subnet-in-use': {
+  'Q3506 lab-subnet-in-use': {
     title: 'Subnet in use',
     message: 'the machine subnet {subnet} overlaps {own} on {interface} of this computer',
     remedy: 'choose another subnet for machines and endpoint, for example 10.99.0.0/24; to see the addresses in use, run ip -4 addr',
@@ -49,7 +49,7 @@ it did not create.`,
 machines inside and outside the lab. quorate therefore requires a subnet that this computer does not use.`,
     exit: 2,
   },
-  'kernel-limit-too-low': {
+  'Q3507 kernel-limit-too-low': {
     title: 'Kernel limit too low',
     message: '{name} is {now}; {machines} machines need {needed}, and quorate could not raise it',
     remedy: 'set it on the host that runs this kernel: sysctl -w {name}={wanted}',
@@ -58,7 +58,7 @@ neighbours. If a limit is reached, systemd or the kubelet fails with misleading 
 limits itself, but it may lack permission inside a container.`,
     exit: 2,
   },
-  'machine-not-stopping': {
+  'Q3508 machine-not-stopping': {
     title: 'Machine did not stop',
     message: 'processes {pids} did not exit within {seconds} s after SIGKILL',
     remedy: 'see what they wait for: cat /proc/PID/stack; usually a disk hangs or is full. Then run quorate down again',
@@ -66,7 +66,7 @@ limits itself, but it may lack permission inside a container.`,
 removed nothing that it uses. When the disk answers, quorate down removes the rest.`,
     exit: 1,
   },
-  'lab-not-removed': {
+  'Q3511 lab-not-removed': {
     title: 'Lab not completely removed',
     message: 'the lab of {cluster} is removed except for: {what} ({reason})',
     remedy: 'correct the cause, then run again: quorate down {cluster}',
@@ -76,7 +76,7 @@ so that you can run it again.
 Usually another program has a mount or a process in that directory. To find it: fuser -vm DIRECTORY`,
     exit: 1,
   },
-  'other-lab-running': {
+  'Q3512 other-lab-running': {
     title: 'Cluster not running',
     message: 'the machines of {cluster} do not run on this computer; other clusters: {running}',
     remedy: 'name the cluster: quorate {command}',
@@ -86,7 +86,7 @@ That cluster was not created on this computer, or stopped when the computer rest
 --file accepts a file or the name of a cluster that was created on this computer.`,
     exit: 1,
   },
-  'memory-too-small': {
+  'Q3513 memory-too-small': {
     title: 'Not enough memory',
     message: '{machines} machines need {needed} MiB of memory; {available} MiB are available on this computer',
     remedy: 'stop other programs, or create fewer machines: quorate up examples/single.yaml',

@@ -3,7 +3,7 @@ import type { CodeEntries } from '../problem.js'
 const trySsh = 'try it by hand: ssh -p {port} {user}@{address} true'
 
 export const machineCodes = {
-  'command-failed': {
+  'Q3001 command-failed': {
     title: 'Command failed',
     message: '"{command}" exited with status {exit}: {stderr}',
     remedy: 'run the command by hand to investigate, then run the same quorate command again',
@@ -11,14 +11,14 @@ export const machineCodes = {
 safe to run the quorate command again: each step checks the current state first.`,
     exit: 1,
   },
-  'command-timed-out': {
+  'Q3002 command-timed-out': {
     title: 'Command timed out',
     message: '"{command}" did not finish within {timeoutMs} ms and was stopped',
     remedy: 'check whether the machine is overloaded or its disk hangs: uptime; cat /proc/pressure/io',
     explain: `Every command has a deadline, so that one unresponsive machine does not block the work on the others.`,
     exit: 5,
   },
-  'host-key-changed': {
+  'Q3003 host-key-changed': {
     title: 'SSH host key changed',
     message: 'the SSH host key of {address} does not match known_hosts: {said}',
     remedy: 'if the machine was reinstalled: ssh-keygen -R {address}; ssh {user}@{address} true',
@@ -26,7 +26,7 @@ safe to run the quorate command again: each step checks the current state first.
 changed host key, because it copies the private keys of the cluster to that machine.`,
     exit: 5,
   },
-  'ssh-login-refused': {
+  'Q3004 ssh-login-refused': {
     title: 'SSH login refused',
     message: '{address} refused the SSH login of {user}: {said}',
     remedy: 'install your public key: ssh-copy-id -p {port} {user}@{address}',
@@ -38,7 +38,7 @@ right key in spec.machines[].ssh.identityFile. If ssh printed no error, ssh -v s
 no algorithm in common.`,
     exit: 5,
   },
-  'ssh-port-closed': {
+  'Q3005 ssh-port-closed': {
     title: 'SSH port closed',
     message: 'no SSH server listens on {address} port {port}',
     remedy: trySsh,
@@ -46,7 +46,7 @@ no algorithm in common.`,
 spec.machines[].ssh.port is correct.`,
     exit: 5,
   },
-  'ssh-connection-failed': {
+  'Q3006 ssh-connection-failed': {
     title: 'SSH connection failed',
     message: 'could not connect to {address} port {port} over SSH: {said}',
     remedy: trySsh,
@@ -54,7 +54,7 @@ spec.machines[].ssh.port is correct.`,
 machine at its address in the cluster file.`,
     exit: 5,
   },
-  'ssh-address-of-other-host': {
+  'Q3021 ssh-address-of-other-host': {
     title: 'SSH address leads to another host',
     message: 'the host at {ssh} does not have {address}, the address of {machine}; the command did not run there',
     remedy: 'correct address or ssh.address of {machine} in the cluster file',
@@ -62,7 +62,7 @@ machine at its address in the cluster file.`,
 verifies that the host has the address of the machine on one of its interfaces.`,
     exit: 5,
   },
-  'host-key-unknown': {
+  'Q3007 host-key-unknown': {
     title: 'Unknown SSH host key',
     message: 'the SSH host key of {address} is not in known_hosts',
     remedy: 'verify and accept it once: ssh -p {port} {user}@{address} true',
@@ -71,7 +71,7 @@ Log in once by hand, compare the fingerprint with that of the machine (ssh-keyge
 /etc/ssh/ssh_host_ed25519_key.pub), and answer yes.`,
     exit: 5,
   },
-  'ssh-connection-lost': {
+  'Q3008 ssh-connection-lost': {
     title: 'SSH connection lost',
     message: 'the SSH connection to {address} was lost during "{command}": {said}',
     remedy: 'check that the machine is running (quorate machines), then run the same quorate command again',
@@ -80,7 +80,7 @@ failed. The command may or may not have finished. It is safe to run the quorate 
 checks the current state first.`,
     exit: 5,
   },
-  'sudo-refused': {
+  'Q3009 sudo-refused': {
     title: 'Cannot become root with sudo',
     message: '{user} on {address} cannot use sudo without a password: {said}',
     remedy: "install sudo on that machine if it is missing, and run there: echo '{user} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/quorate",
@@ -88,21 +88,21 @@ checks the current state first.`,
 which never asks for a password.`,
     exit: 5,
   },
-  'machine-port-unreachable': {
+  'Q3010 machine-port-unreachable': {
     title: 'Could not connect to a machine',
     message: 'could not connect to {host} port {port}: {reason}',
     remedy: 'check that the machine is running: quorate machines',
     explain: `A TCP connection from this computer, or from the lab network, failed.`,
     exit: 5,
   },
-  'upload-incomplete': {
+  'Q3011 upload-incomplete': {
     title: 'Upload failed',
     message: 'the upload to {path} is incomplete: {stderr}',
     remedy: 'check the free space on the machine with df -h, then run the same command again',
     explain: `quorate uploads to a temporary file, compares the size and then renames it. An incomplete file is never used.`,
     exit: 1,
   },
-  'disk-full': {
+  'Q3012 disk-full': {
     title: 'Disk full',
     message: 'no space left for "{command}": {said}',
     remedy: 'free some space (df -h shows the usage), then run the same quorate command again',
@@ -110,7 +110,7 @@ which never asks for a password.`,
 are unchanged.`,
     exit: 1,
   },
-  'ssh-socket-folder-not-private': {
+  'Q3013 ssh-socket-folder-not-private': {
     title: 'Folder for SSH sockets is not private',
     message: 'other users own {dir} or can access it',
     remedy: 'check the folder with ls -ld {dir}, then remove it',
@@ -118,7 +118,7 @@ are unchanged.`,
 can write to the folder could redirect the connection.`,
     exit: 2,
   },
-  'one-processor': {
+  'Q3020 one-processor': {
     title: 'Control plane with one processor',
     message: 'the machine has one processor, but a control plane needs two',
     remedy: 'add a second processor to the machine',

@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Settings of nodes, kube-proxy and CoreDNS. */
 export const nodeCodes = {
-  'invalid-node-setting': {
+  'Q1720 invalid-node-setting': {
     title: 'Invalid label, taint, name server or amount',
     message: '{field} is {found}',
     remedy: 'write {expected}',
@@ -10,7 +10,7 @@ export const nodeCodes = {
 resolve their names. maxPods should not exceed the addresses in a node's part of the pod subnet.`,
     exit: 2,
   },
-  'setting-owned-by-quorate': {
+  'Q1721 setting-owned-by-quorate': {
     title: 'Setting cannot be changed here',
     message: '{field} cannot be set: {instead}',
     remedy: 'remove it',
@@ -18,14 +18,14 @@ resolve their names. maxPods should not exceed the addresses in a node's part of
 and taints. Others have a field of their own in the cluster file.`,
     exit: 2,
   },
-  'setting-without-effect': {
+  'Q1722 setting-without-effect': {
     title: 'Setting has no effect',
     message: '{field} has no effect, because {reason}',
     remedy: 'remove it',
     explain: `Only workers and control planes have a kubelet and a node. A component that is not enabled has no settings.`,
     exit: 2,
   },
-  'nothing-provides-services': {
+  'Q1723 nothing-provides-services': {
     title: 'No kube-proxy, and no other network plugin',
     message: 'kube-proxy is not enabled, and the network plugin routed does not provide Services',
     remedy: 'enable kube-proxy, or install a replacement. {apply} waits for Services, and fails if they do not work',
@@ -33,14 +33,14 @@ and taints. Others have a field of their own in the cluster file.`,
 network plugins do so: see spec.network.plugin.`,
     exit: 2,
   },
-  'no-node-for-metallb': {
+  'Q1724 no-node-for-metallb': {
     title: 'Taints leave no node for MetalLB',
     message: 'every node that runs ordinary pods has a taint, so MetalLB cannot run',
     remedy: 'leave one worker without taints, use the effect PreferNoSchedule, or remove spec.loadBalancer',
     explain: `The pods of MetalLB tolerate no taint. Without them, Services of type LoadBalancer get no address.`,
     exit: 2,
   },
-  'component-rejects-setting': {
+  'Q4510 component-rejects-setting': {
     title: 'The kubelet or kube-proxy rejects a setting',
     message: '{program} {version} rejects {field}: {complaint}',
     remedy: 'correct or remove it. No machine was changed',
@@ -49,7 +49,7 @@ do not start. An unknown field is refused too, although these programs would ign
 the version of Kubernetes.`,
     exit: 2,
   },
-  'node-setting-ends-pods': {
+  'Q4511 node-setting-ends-pods': {
     title: 'A setting of a node would end pods',
     message: '{application} would lose its pods on {node}: {cause}',
     remedy: 'change the application first, or move it with quorate machine drain {node}; or add --accept-loss',
@@ -57,7 +57,7 @@ the version of Kubernetes.`,
 say. A DaemonSet leaves a node whose labels it no longer selects. A kubelet that restarts ends the pods beyond its maxPods.`,
     exit: 1,
   },
-  'component-switched-off': {
+  'Q4512 component-switched-off': {
     title: 'CoreDNS or kube-proxy would be removed',
     message: '{field} is false, so {component} would be removed: {consequence}',
     remedy: 'have its replacement ready and add --accept-loss, or remove the field',
@@ -65,7 +65,7 @@ say. A DaemonSet leaves a node whose labels it no longer selects. A kubelet that
 get a component back, remove the field and apply the file.`,
     exit: 1,
   },
-  'node-not-initialised': {
+  'Q5620 node-not-initialised': {
     title: 'The cloud controller has not initialised a node',
     message: '{evidence}',
     remedy: 'install the cloud controller manager of your cloud, or read its log',

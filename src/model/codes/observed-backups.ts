@@ -1,7 +1,7 @@
-import type { CodeEntry } from '../problem.js'
+import type { CodeEntries } from '../problem.js'
 
 export const observedBackupCodes = {
-  'backup-of-observed-cluster': {
+  'Q8401 backup-of-observed-cluster': {
     title: 'Backup of an observed cluster',
     message: '{name} is the backup of a cluster that quorate only observed, so it has no cluster file to build machines from',
     remedy: 'extract it and restore it with etcdutl and kubeadm; quorate explain Q8401 has the steps',
@@ -17,7 +17,7 @@ If quorate has taken the cluster over since, it restores the snapshot itself:
   quorate restore etcd.db FILE`,
     exit: 2,
   },
-  'backup-without-keys': {
+  'Q8402 backup-without-keys': {
     title: 'Keys not read',
     message: 'the keys of the cluster could not be read from any control plane: {reason}',
     remedy: 'make one control plane reachable over SSH; quorate status shows which respond',
@@ -25,4 +25,4 @@ If quorate has taken the cluster over since, it restores the snapshot itself:
 The data of etcd alone does not bring a cluster back, so no backup was written.`,
     exit: 1,
   },
-} satisfies Record<string, CodeEntry>
+} satisfies CodeEntries

@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q440: other software on the hosts and on this computer. */
 export const otherSoftwareCodes = {
-  'sudo-needs-terminal': {
+  'Q4401 sudo-needs-terminal': {
     title: 'sudo requires a terminal',
     message: 'sudo on {address} has the option requiretty for {user}: {said}',
     remedy: "run on that machine: echo 'Defaults:{user} !requiretty' > /etc/sudoers.d/zz-quorate-terminal",
@@ -10,7 +10,7 @@ export const otherSoftwareCodes = {
 The remedy turns the option off for this user only.`,
     exit: 5,
   },
-  'debian-packages-failed': {
+  'Q4402 debian-packages-failed': {
     title: 'Could not download packages of Debian',
     message: 'could not download {packages} of Debian {suite} from {mirror}: {output}',
     remedy: 'check that this computer reaches the mirror, or name another one in QUORATE_DEBIAN_MIRROR',
@@ -18,7 +18,7 @@ The remedy turns the option off for this user only.`,
 this computer and with its proxy settings. It installs nothing, and needs no root.`,
     exit: 1,
   },
-  'debian-keys-too-old': {
+  'Q4403 debian-keys-too-old': {
     title: 'The keys of Debian are too old',
     message: 'no key in {keyring} has signed Debian {suite} on {mirror}',
     remedy: 'install a newer package debian-archive-keyring, or name a file with the current keys in QUORATE_DEBIAN_KEYRING',
@@ -26,7 +26,7 @@ this computer and with its proxy settings. It installs nothing, and needs no roo
 ones from an earlier suite, if the mirror still has that. https://ftp-master.debian.org/keys.html lists all keys.`,
     exit: 2,
   },
-  'nft-sets-crash-kube-proxy': {
+  'Q4404 nft-sets-crash-kube-proxy': {
     title: 'Sets of nftables can crash kube-proxy',
     message: 'nft {version} has sets or maps that are declared with "type": {sets}. Services will not work on this node if nft wrote them',
     remedy: 'declare them with "typeof", for example "typeof ip saddr" instead of "type ipv4_addr", and load the rules again',
@@ -34,7 +34,7 @@ ones from an earlier suite, if the mirror still has that. https://ftp-master.deb
 with "type" (kubernetes/kubernetes#136786). A newer nft in the image would crash that of Debian 12 in the same way.`,
     exit: 2,
   },
-  'kubelet-flag-unknown': {
+  'Q4409 kubelet-flag-unknown': {
     title: 'The new kubelet does not know a flag',
     message: 'the new kubelet would not start with {flag} in /etc/default/kubelet',
     remedy: 'remove the flag from that file on {machine}, then run the same command again',

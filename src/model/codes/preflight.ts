@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q42: problems that quorate preflight finds on hosts. */
 export const preflightCodes = {
-  'operating-system-unsupported': {
+  'Q4201 operating-system-unsupported': {
     title: 'Operating system not supported',
     message: '{os} is not supported',
     remedy: 'install Debian 12 or 13, or Ubuntu 22.04, 24.04 or 26.04. To try this system anyway: quorate apply --allow-untested-os',
@@ -10,7 +10,7 @@ export const preflightCodes = {
 On other systems, the installation could fail in the middle.`,
     exit: 1,
   },
-  'processor-type-differs': {
+  'Q4202 processor-type-differs': {
     title: 'Wrong processor type',
     message: 'the host has a processor of type {has}, but the programs are for {needs}',
     remedy: 'run quorate on a computer with a processor of type {has}, and use only hosts of this type',
@@ -18,14 +18,14 @@ On other systems, the installation could fail in the middle.`,
 Programs for another type do not start. All other commands work from any computer, and so do changes that need no new programs.`,
     exit: 1,
   },
-  'kernel-too-old': {
+  'Q4203 kernel-too-old': {
     title: 'Kernel too old',
     message: 'the host runs Linux {kernel}, but kube-proxy needs {needs} or newer',
     remedy: 'upgrade the kernel and restart the host: apt-get install linux-image-generic (Ubuntu) or linux-image-amd64 (Debian)',
     explain: 'kube-proxy forwards connections to Services with nftables, which requires a newer kernel.',
     exit: 1,
   },
-  'kernel-module-missing': {
+  'Q4204 kernel-module-missing': {
     title: 'Kernel module missing',
     message: 'the kernel has no module {modules}',
     remedy:
@@ -34,21 +34,21 @@ Programs for another type do not start. All other commands work from any compute
 include them. On Ubuntu they are in the package linux-modules-extra-$(uname -r).`,
     exit: 1,
   },
-  'cgroup-version-1': {
+  'Q4205 cgroup-version-1': {
     title: 'Control groups version 1',
     message: 'the host uses control groups version 1, which kubelet does not support',
     remedy: 'remove systemd.unified_cgroup_hierarchy=0 from GRUB_CMDLINE_LINUX in /etc/default/grub, run update-grub, restart the host',
     explain: 'All supported systems use version 2 unless a kernel parameter changes that. To check the version: stat -fc %T /sys/fs/cgroup',
     exit: 1,
   },
-  'selinux-enforcing': {
+  'Q4206 selinux-enforcing': {
     title: 'SELinux is enforcing',
     message: 'SELinux is in enforcing mode, which was not tested with quorate',
     remedy: 'if pods cannot read their volumes, find the reason with: ausearch -m avc. To only log violations: setenforce 0',
     explain: 'Debian and Ubuntu do not use SELinux by default. It may deny containers access to files of the host.',
     exit: 1,
   },
-  'host-reboots-itself': {
+  'Q4228 host-reboots-itself': {
     title: 'Host reboots by itself',
     message: 'unattended-upgrades reboots this host {when}, without regard to the other machines',
     remedy:
@@ -59,7 +59,7 @@ quorate machine reboot moves pods, the etcd leader and the virtual IP first, and
 To see the setting: apt-config dump Unattended-Upgrade::Automatic-Reboot. Upgrades without a reboot can stay enabled.`,
     exit: 1,
   },
-  'host-memory-strict': {
+  'Q4229 host-memory-strict': {
     title: 'Kernel setting for memory changes',
     message: 'vm.overcommit_memory is 2 on this host, but the kubelet sets it to 1',
     remedy: 'if a program on {machine} needs this setting, such as a database, give the roles control-plane and worker to another host',
@@ -67,7 +67,7 @@ To see the setting: apt-config dump Unattended-Upgrade::Automatic-Reboot. Upgrad
 The kubelet sets 1 when it starts, because containers rely on it. quorate leave restores the previous value.`,
     exit: 1,
   },
-  'host-memory-small': {
+  'Q4207 host-memory-small': {
     title: 'Little memory',
     message: 'the host has {hasMiB} MiB of memory, but its roles need {needMiB} MiB',
     remedy: 'add memory, or give {machine} fewer roles',
@@ -75,7 +75,7 @@ The kubelet sets 1 when it starts, because containers rely on it. quorate leave 
 members lose their leader.`,
     exit: 1,
   },
-  'host-swap-on': {
+  'Q4208 host-swap-on': {
     title: 'Swap is on',
     message: 'the host has {sizeMiB} MiB of swap; Secrets of pods may be written to it',
     remedy: 'turn it off with swapoff -a, and remove it from /etc/fstab',
@@ -83,7 +83,7 @@ members lose their leader.`,
 before 6.4 may write to swap. Swap also delays etcd when memory is short.`,
     exit: 1,
   },
-  'host-disk-slow': {
+  'Q4209 host-disk-slow': {
     title: 'Slow disk',
     message: 'the disk of etcd takes {ms} ms to store a record (99th percentile); {slowMs} ms or less are recommended',
     remedy: 'put /var/lib/etcd on a local SSD, or use the timing profile standard or wide-area',
@@ -93,14 +93,14 @@ elections.
 quorate measured up to 300 records in less than a second, before the cluster was running.`,
     exit: 1,
   },
-  'port-in-use': {
+  'Q4210 port-in-use': {
     title: 'Port in use',
     message: 'port {port}, which {program} needs, is used by {by}',
     remedy: 'stop that program or give it another port. To find it, run on {machine}: ss -ltunp sport = :{port}',
     explain: 'All machines of a cluster use the same ports, and you cannot change the ports of Kubernetes and etcd.',
     exit: 1,
   },
-  'name-not-resolved': {
+  'Q4211 name-not-resolved': {
     title: 'Name of the package server not resolved',
     message: 'packages for {programs} are missing, and the host cannot resolve {name}',
     remedy: 'correct the name servers of {machine}; this must print an address: getent hosts {name}',
@@ -108,14 +108,14 @@ quorate measured up to 300 records in less than a second, before the cluster was
 these packages first, or configure a local package server.`,
     exit: 1,
   },
-  'name-server-missing': {
+  'Q4212 name-server-missing': {
     title: 'No name server',
     message: '/etc/resolv.conf contains no IPv4 name server',
     remedy: 'configure a name server on {machine}, in the settings of its network interface',
     explain: 'CoreDNS forwards names outside the cluster to the name servers of the host, and does not start without one.',
     exit: 1,
   },
-  'name-server-silent': {
+  'Q4213 name-server-silent': {
     title: 'Name servers do not respond',
     message: 'no name server of this host responded within 1.5 s: {servers}',
     remedy: 'test the name servers on {machine} with an existing name: getent hosts NAME',
@@ -123,7 +123,7 @@ these packages first, or configure a local package server.`,
 servers of the host.`,
     exit: 1,
   },
-  'virtual-ip-in-use': {
+  'Q4214 virtual-ip-in-use': {
     title: 'Virtual IP in use',
     message: 'another machine in the network already has the virtual IP {address} (hardware address {holder})',
     remedy: 'choose a free address for spec.endpoint.address',
@@ -131,7 +131,7 @@ servers of the host.`,
 network (proxy ARP); then the hardware address is that of the router, and a virtual IP cannot be used there.`,
     exit: 1,
   },
-  'host-port-blocked': {
+  'Q4215 host-port-blocked': {
     title: 'Connection blocked',
     message: '{from} cannot reach this host at port {ports}',
     remedy:
@@ -141,7 +141,7 @@ network (proxy ARP); then the hardware address is that of the router, and a virt
 Rules of nftables, iptables and ufw on the host itself are not the cause, because quorate adds its own rules before them.`,
     exit: 5,
   },
-  'large-packets-lost': {
+  'Q4216 large-packets-lost': {
     title: 'Large packets are lost',
     message: 'small packets from this host reach {from}, but large ones are lost',
     remedy: 'set the MTU of the network interface to the largest size that the network supports, for example 1400',
@@ -149,14 +149,14 @@ Rules of nftables, iptables and ufw on the host itself are not the cause, becaus
 packets than Ethernet. To find the size: ping -M do -s 1372 ADDRESS, with 28 bytes less than the MTU.`,
     exit: 1,
   },
-  'packet-size-differs': {
+  'Q4217 packet-size-differs': {
     title: 'MTU differs',
     message: 'the interface {name} has an MTU of {mtu}, others have {most}',
     remedy: 'set the same MTU on all machines of the cluster',
     explain: 'Within one network segment, a packet that is larger than the MTU of the receiver is lost without an error.',
     exit: 1,
   },
-  'host-clock-wrong': {
+  'Q4218 host-clock-wrong': {
     title: 'Clock wrong',
     message: 'the clock is {off} of the other machines',
     remedy:
@@ -165,14 +165,14 @@ packets than Ethernet. To find the size: ping -M do -s 1372 ADDRESS, with 28 byt
 the machines must agree within half a second.`,
     exit: 1,
   },
-  'same-host-twice': {
+  'Q4219 same-host-twice': {
     title: 'One host with two names',
     message: 'this is the same host as {other}',
     remedy: 'correct the address of {machine} or {other} in the file',
     explain: 'Both addresses belong to the same computer, which can only be one machine of the cluster.',
     exit: 1,
   },
-  'cluster-leftovers': {
+  'Q4220 cluster-leftovers': {
     title: 'Leftovers of another cluster',
     message: 'the host has files of another Kubernetes cluster: {paths}',
     remedy:
@@ -183,7 +183,7 @@ quorate only deletes files that it has written.
 /var/lib/etcd/member is the data of an etcd member. If the other members of that cluster are lost, it can be the only copy.`,
     exit: 1,
   },
-  'containers-running': {
+  'Q4221 containers-running': {
     title: 'Other containers',
     message: 'containers of {owner} are running on this host ({count}). They continue to run, but quorate replaces containerd',
     remedy: 'to avoid conflicts, use separate hosts for the cluster',
@@ -191,7 +191,7 @@ quorate only deletes files that it has written.
 in /etc/containerd/config.toml remains in use.`,
     exit: 1,
   },
-  'containerd-folder-differs': {
+  'Q4227 containerd-folder-differs': {
     title: 'containerd uses other folders',
     message: 'containerd on this host stores its data in {folders}, but the cluster needs the default folders',
     remedy:
@@ -202,7 +202,7 @@ containers would continue to run, but containerd and Docker could not find or st
 To keep the data on another disk, mount this disk at /var/lib/containerd.`,
     exit: 1,
   },
-  'firewalld-blocks-cluster': {
+  'Q4223 firewalld-blocks-cluster': {
     title: 'firewalld blocks the cluster',
     message: 'firewalld runs on this host and does not trust {subnets}',
     remedy: 'run on {machine}: firewall-cmd --permanent --zone=trusted {sources}; firewall-cmd --reload',
@@ -210,7 +210,7 @@ To keep the data on another disk, mount this disk at /var/lib/containerd.`,
 run time, but firewalld does not allow other programs to change its rules.`,
     exit: 1,
   },
-  'hosts-not-ready': {
+  'Q4222 hosts-not-ready': {
     title: 'Hosts not ready',
     message: '{failed} of {total} hosts are not ready; nothing was changed',
     remedy: 'correct the errors above. To check again without a change: quorate preflight',

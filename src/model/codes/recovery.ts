@@ -1,7 +1,7 @@
 import type { CodeEntries } from '../problem.js'
 
 export const recoveryCodes = {
-  'name-not-confirmed': {
+  'Q4101 name-not-confirmed': {
     title: 'Name of the cluster not confirmed',
     message: 'this needs the name of the cluster, {cluster}, but got {given}; nothing was changed',
     remedy: 'type the name when asked, or add --yes {cluster} in a script',
@@ -9,7 +9,7 @@ export const recoveryCodes = {
 cluster, so that they never run on the wrong one.`,
     exit: 2,
   },
-  'etcd-has-quorum': {
+  'Q4102 etcd-has-quorum': {
     title: 'etcd has a quorum',
     message: 'etcd of {cluster} has a quorum, so there is nothing to recover; nothing was changed',
     remedy:
@@ -20,7 +20,7 @@ the members was permanently lost. Otherwise it could delete data that the other 
 While a majority is running, a lost member can copy the data from the others.`,
     exit: 1,
   },
-  'etcd-members-stopped': {
+  'Q4103 etcd-members-stopped': {
     title: 'Enough etcd members have their data',
     message: '{names} still have their data, and {quorum} of {members} members are enough: nothing was lost and nothing was changed',
     remedy:
@@ -31,7 +31,7 @@ If the members run without a quorum, they cannot reach each other. Typical cause
 certificates and wrong clocks. A recovery would not help, and would only delete data.`,
     exit: 1,
   },
-  'etcd-data-gone': {
+  'Q4104 etcd-data-gone': {
     title: 'No etcd data left',
     message: 'no member of {cluster} has data that etcd can use: {reason}',
     remedy: 'restore a backup: quorate restore BACKUP. If a machine that is off may still have its data, start it and try again',
@@ -39,7 +39,7 @@ certificates and wrong clocks. A recovery would not help, and would only delete 
 so it detects data that etcd cannot use before it changes anything.`,
     exit: 1,
   },
-  'etcd-data-not-examined': {
+  'Q4106 etcd-data-not-examined': {
     title: 'Data of an etcd member not examined',
     message: 'its etcd data may be the newest, but cannot be examined: {reason}; nothing was changed',
     remedy:
@@ -51,7 +51,7 @@ The folders before-recovery and before-restore-TIME in /var/lib/etcd contain dat
 need them, delete them with quorate set-aside prune.`,
     exit: 1,
   },
-  'etcd-is-external': {
+  'Q4105 etcd-is-external': {
     title: 'Your own etcd',
     message: 'the etcd of {cluster} is your own (spec.etcd.external), and quorate does not change its members or data',
     remedy:

@@ -4,7 +4,7 @@ import type { CodeEntries } from '../problem.js'
 export const formerCodes: Readonly<Record<string, string>> = { Q3502: 'Q2004', Q7530: 'Q5301' }
 
 export const releaseCodes = {
-  'former-timing-profile': {
+  'Q1902 former-timing-profile': {
     title: 'Former timing profile',
     message: 'the timing profile {found} is another name for {profile}',
     remedy: 'write timing: {profile}',
@@ -12,7 +12,7 @@ export const releaseCodes = {
 settings of standard, which detect failures sooner. quorate plan shows what changes.`,
     exit: 2,
   },
-  'state-not-migrated': {
+  'Q4391 state-not-migrated': {
     title: 'Cannot convert the state directory',
     message: 'cannot convert {path}, which an earlier version of quorate wrote: {reason}',
     remedy: 'correct this, then run the command again',
@@ -20,7 +20,7 @@ settings of standard, which detect failures sooner. quorate plan shows what chan
 command continues where it stopped. It needs permission to write to the state directory, and some free space.`,
     exit: 1,
   },
-  'bundle-archive-lacks-parts': {
+  'Q4392 bundle-archive-lacks-parts': {
     title: 'Bundle archive lacks parts',
     message: '{path} is from another version of quorate and lacks {parts}, which cannot be built here: {reason}',
     remedy: 'import it on a computer with access to the internet, then run there: quorate bundle export bundle.tar',

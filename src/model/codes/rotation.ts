@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q416: replacement of certificate authorities. */
 export const rotationCodes = {
-  'authorities-not-replaceable': {
+  'Q4160 authorities-not-replaceable': {
     title: 'Certificate authorities cannot be replaced',
     message: 'quorate cannot replace the certificate authorities of {cluster}: {reason}; nothing was changed',
     remedy: 'renew certificates with the same keys: quorate certs renew',
@@ -10,7 +10,7 @@ export const rotationCodes = {
 own etcd (spec.etcd.external) belongs to the tools with which you operate that etcd.`,
     exit: 1,
   },
-  'rotation-unfinished': {
+  'Q4161 rotation-unfinished': {
     title: 'Another replacement of authorities is unfinished',
     message: 'the replacement of {names} was interrupted',
     remedy: 'finish it first: quorate certs rotate-ca',
@@ -18,7 +18,7 @@ own etcd (spec.etcd.external) belongs to the tools with which you operate that e
 quorate certs rotate-ca continues it.`,
     exit: 1,
   },
-  'former-authority-in-use': {
+  'Q4162 former-authority-in-use': {
     title: 'Certificates of the previous authority in use',
     message: 'the previous certificate authority signed {files}',
     remedy: 'renew or delete these files on {machine}, then run quorate certs rotate-ca again; it continues',

@@ -1,7 +1,7 @@
 import type { CodeEntries } from '../problem.js'
 
 export const runCodes = {
-  'unknown-command': {
+  'Q4901 unknown-command': {
     title: 'Unknown command',
     message: 'unknown command "quorate {word}"',
     remedy: '{remedy}',
@@ -12,7 +12,7 @@ To list all commands:
   quorate --help`,
     exit: 2,
   },
-  'unknown-flag': {
+  'Q4902 unknown-flag': {
     title: 'Unknown flag',
     message: 'unknown flag {flag} for {command}',
     remedy: '{remedy}',
@@ -23,7 +23,7 @@ Flags for a wrapped program (kubectl, ssh) follow its first argument:
   quorate kubectl get pods --all-namespaces`,
     exit: 2,
   },
-  'invalid-usage': {
+  'Q4903 invalid-usage': {
     title: 'Invalid usage',
     message: 'quorate {command}: {what}',
     remedy: '{remedy}',
@@ -31,7 +31,7 @@ Flags for a wrapped program (kubectl, ssh) follow its first argument:
   quorate COMMAND --help`,
     exit: 2,
   },
-  'unknown-problem-code': {
+  'Q4904 unknown-problem-code': {
     title: 'Unknown problem code',
     message: 'unknown problem code {code}',
     remedy: '{remedy}',
@@ -42,7 +42,7 @@ To list all codes:
   quorate explain`,
     exit: 2,
   },
-  'cluster-file-missing': {
+  'Q4905 cluster-file-missing': {
     title: 'No cluster file',
     message: 'quorate {command} needs a cluster file, and ./cluster.yaml does not exist',
     remedy: 'save the file of the built-in cluster: {init} > cluster.yaml. To use another file, add it at the end of the command',
@@ -58,7 +58,7 @@ example:
 For your own hosts, first edit the names and addresses in the file.`,
     exit: 2,
   },
-  'unknown-cluster': {
+  'Q4909 unknown-cluster': {
     title: 'Unknown cluster',
     message: 'there is no cluster named {name} on this computer, and no such file',
     remedy: 'name a cluster or its file. If {name} is a machine or a component, leave it out: this command covers the whole cluster',
@@ -66,14 +66,14 @@ For your own hosts, first edit the names and addresses in the file.`,
 name, they use $QUORATE_FILE, then ./cluster.yaml, then the built-in cluster.`,
     exit: 2,
   },
-  'file-exists': {
+  'Q4906 file-exists': {
     title: 'File exists',
     message: '{file} already exists and was not changed',
     remedy: 'choose another name, or replace it with --force',
     explain: `quorate does not overwrite a file that you may have edited, unless you pass --force.`,
     exit: 2,
   },
-  'file-access-failed': {
+  'Q4907 file-access-failed': {
     title: 'Cannot read or write a file',
     message: '{file}: {reason}',
     remedy: 'check the path and its permissions',
@@ -81,7 +81,7 @@ name, they use $QUORATE_FILE, then ./cluster.yaml, then the built-in cluster.`,
 reason above is its own message. If you ran an earlier command with sudo, its files belong to root.`,
     exit: 2,
   },
-  'file-edited-meanwhile': {
+  'Q4908 file-edited-meanwhile': {
     title: 'Cluster file was edited during the command',
     message: '{file} was edited after this command had read it, so nothing was changed',
     remedy: 'run the same command again: it uses the edited file',
@@ -89,7 +89,7 @@ reason above is its own message. If you ran an earlier command with sudo, its fi
 programs, which takes some minutes. Saving its own text would overwrite your edits.`,
     exit: 1,
   },
-  'unexpected-error': {
+  'Q4999 unexpected-error': {
     title: 'Unexpected error',
     message: 'unexpected error: {reason}',
     remedy: 'run the command again with --verbose and report the output',

@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q764: the servers of quorate exporter and quorate dashboard. */
 export const serverCodes = {
-  'port-in-use-here': {
+  'Q7640 port-in-use-here': {
     title: 'The port is in use on this computer',
     message: 'another program listens on {address}',
     remedy: "end that program, or choose another port with {flag}; ss -ltnp 'sport = :{port}' shows the program",
@@ -14,7 +14,7 @@ the exporter of a second cluster needs another port:
 Without --port, the dashboard uses any free port.`,
     exit: 1,
   },
-  'cannot-listen': {
+  'Q7641 cannot-listen': {
     title: 'Cannot listen on the address',
     message: 'cannot listen on {address}: {reason}',
     remedy: 'set {flag} to something that this computer can use: one of its addresses, and a port above 1023',

@@ -2,14 +2,14 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q437: snapshots of etcd that are restored, alone or as part of a backup. */
 export const snapshotCodes = {
-  'snapshot-needs-cluster': {
+  'Q4371 snapshot-needs-cluster': {
     title: 'Cluster of a snapshot not named',
     message: '{name} is a snapshot of etcd, which has no cluster file; nothing was changed',
     remedy: 'add the cluster file or the name of the cluster: quorate restore {name} FILE',
     explain: `A backup describes its cluster. A snapshot of quorate etcd snapshot or etcdctl snapshot save has only the data of etcd.`,
     exit: 2,
   },
-  'snapshot-needs-keys': {
+  'Q4372 snapshot-needs-keys': {
     title: 'No keys for a snapshot',
     message: '{name} is a snapshot of etcd without keys, and this computer does not have those of {cluster}; nothing was changed',
     remedy: 'fetch the keys from a control plane with quorate adopt USER@HOST, or restore a backup, which contains them',
@@ -17,7 +17,7 @@ export const snapshotCodes = {
 all of them would lose access.`,
     exit: 1,
   },
-  'snapshot-of-another-cluster': {
+  'Q4373 snapshot-of-another-cluster': {
     title: 'Snapshot of another cluster',
     message: '{name} has the data of a cluster with another certificate authority than {cluster}; nothing was changed',
     remedy: 'choose a snapshot of this cluster. If another operator has replaced its authorities, first run quorate adopt USER@HOST',
@@ -25,7 +25,7 @@ all of them would lose access.`,
 those that quorate certs rotate-ca has replaced.`,
     exit: 1,
   },
-  'snapshot-not-identified': {
+  'Q4374 snapshot-not-identified': {
     title: 'Origin of a snapshot unknown',
     message: 'cannot tell whether {name} is a snapshot of {cluster}: its ConfigMap kube-root-ca.crt is encrypted or missing',
     remedy: 'continue only if you know that it is, and that the control planes still have the keys that encrypted it',
@@ -33,7 +33,7 @@ those that quorate certs rotate-ca has replaced.`,
 server can read it. A backup of quorate backup create names its cluster and contains these keys.`,
     exit: 1,
   },
-  'snapshot-unreadable': {
+  'Q4375 snapshot-unreadable': {
     title: 'Snapshot not usable',
     message: '{name} cannot be restored: {reason}; nothing was changed',
     remedy: 'use another snapshot or backup of this cluster',
@@ -41,7 +41,7 @@ server can read it. A backup of quorate backup create names its cluster and cont
 data of a newer minor version.`,
     exit: 1,
   },
-  'snapshot-too-large': {
+  'Q4376 snapshot-too-large': {
     title: 'Data too large for the quota of etcd',
     message:
       'the objects in {name} need {size} MiB, and the quota of etcd is {quota} MiB: the restored cluster would accept no writes; nothing was changed',
@@ -56,14 +56,14 @@ themselves fill the quota. To delete some of them, for example all events, on a 
   quorate restore smaller.db FILE`,
     exit: 1,
   },
-  'snapshot-nearly-full': {
+  'Q4377 snapshot-nearly-full': {
     title: 'Restored data nearly fills etcd',
     message: 'the objects in {name} need {size} MiB, and the quota of etcd is {quota} MiB: the restored cluster may soon reject writes',
     remedy: 'after the restore, delete objects that are not needed, and run quorate etcd defrag',
     explain: `The restored cluster accepts writes. quorate check fails until the database needs less than 80 % of the quota.`,
     exit: 1,
   },
-  'snapshot-is-no-backup': {
+  'Q4378 snapshot-is-no-backup': {
     title: 'Snapshot instead of a backup',
     message: '{name} is a snapshot of etcd, without the keys and the description that a backup has',
     remedy: 'quorate restore {name} FILE checks it before it asks for confirmation. To create a backup: quorate backup create',

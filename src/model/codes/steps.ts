@@ -1,7 +1,7 @@
 import type { CodeEntries } from '../problem.js'
 
 export const stepCodes = {
-  'unexpected-step-error': {
+  'Q4001 unexpected-step-error': {
     title: 'Unexpected error in a step',
     message: 'unexpected error: {reason}',
     remedy: 'run the same command again; it continues where it stopped. If it fails again, report the error with the journal',
@@ -12,7 +12,7 @@ The journal is journal/lab-NAME.ndjson or journal/hosts-NAME.ndjson in the state
 for root).`,
     exit: 1,
   },
-  'cluster-locked': {
+  'Q4002 cluster-locked': {
     title: 'Another command is changing this cluster',
     message: '{user}@{host} has been running "quorate {verb}" on this cluster for {ageS} s (process {pid})',
     remedy: 'wait until it ends, or stop it where it runs: kill -INT {pid}',
@@ -24,7 +24,7 @@ expires 90 seconds after its last renewal.
 quorate status, check and plan need no lock.`,
     exit: 1,
   },
-  'cluster-locked-by-unknown': {
+  'Q4005 cluster-locked-by-unknown': {
     title: 'An unknown command is changing this cluster',
     message: 'another quorate command is changing this cluster; the lock does not show which one',
     remedy: 'wait a moment and try again',
@@ -35,7 +35,7 @@ of the lock. To find the command:
 The lock itself is free when that command ends, or 90 seconds later on existing hosts.`,
     exit: 1,
   },
-  interrupted: {
+  'Q4003 interrupted': {
     title: 'Interrupted',
     message: 'stopped after {done} of {total} steps',
     remedy: 'run the same command again to continue',
@@ -43,7 +43,7 @@ The lock itself is free when that command ends, or 90 seconds later on existing 
 are safe: each step checks the current state first.`,
     exit: 1,
   },
-  'steps-failed': {
+  'Q4004 steps-failed': {
     title: 'Steps failed',
     message: '{failed} of {total} steps failed; {notRun} steps that depend on them did not run',
     remedy: 'fix the errors above and run the same command again; it continues where it stopped',
@@ -51,7 +51,7 @@ are safe: each step checks the current state first.`,
 step were completed.`,
     exit: 1,
   },
-  'machine-disk-too-small': {
+  'Q4011 machine-disk-too-small': {
     title: 'Not enough disk space',
     message: 'the disk with {folder} has {freeMiB} MiB free, but {needMiB} MiB are needed',
     remedy: 'free or add disk space on {machine}, then run the same command again',
@@ -60,7 +60,7 @@ step were completed.`,
 To see what uses the space, for example in /var/lib: df -h /var/lib; du -xh --max-depth=2 /var/lib | sort -h | tail`,
     exit: 1,
   },
-  'machine-unreachable': {
+  'Q4012 machine-unreachable': {
     title: 'Machine unreachable',
     message: 'no answer over SSH at {address}: {reason}',
     remedy: '{start}. To test the connection: quorate ssh NAME true',
@@ -68,14 +68,14 @@ To see what uses the space, for example in /var/lib: df -h /var/lib; du -xh --ma
 cluster whose endpoint is down. It uses OpenSSH with your ssh_config, agent and jump hosts.`,
     exit: 5,
   },
-  'programs-missing': {
+  'Q4013 programs-missing': {
     title: 'Missing programs',
     message: 'the machine does not have the programs of this bundle',
     remedy: 'install them with {apply}, then run the same command again',
     explain: `Only quorate apply and quorate up install programs on a machine. Another command needs them to be there.`,
     exit: 1,
   },
-  'too-few-balancers-stay': {
+  'Q4610 too-few-balancers-stay': {
     title: 'Too few load balancers stay',
     message: '{manager} needs {least} of its load balancers while the others leave, but this change keeps {staying}',
     remedy: 'replace or remove one load balancer at a time; to use fewer than three, change spec.balancer first',
@@ -84,7 +84,7 @@ one has left, and another spec.balancer takes effect after machines have left. A
 you can exchange all of them at once in that way.`,
     exit: 1,
   },
-  'balancer-members-stuck': {
+  'Q4611 balancer-members-stuck': {
     title: 'The members of Corosync cannot change',
     message: 'the load balancers do not reach the wanted state: {reason}',
     remedy: 'run corosync-quorumtool and journalctl -u corosync -u pacemaker on the load balancers, then run the same command again',
@@ -93,7 +93,7 @@ vote only after it has joined. If it does not join, allow UDP port 5405 between 
 longer in the file still takes part, turn it off.`,
     exit: 1,
   },
-  'balancer-start-failed': {
+  'Q4014 balancer-start-failed': {
     title: 'Load balancer did not start',
     message: '{units} did not start: {stderr}',
     remedy: 'read the log: quorate ssh {machine} -- journalctl -u haproxy -u keepalived -n 50',
@@ -101,7 +101,7 @@ longer in the file still takes part, turn it off.`,
 Usually another program uses the port of the endpoint on that machine.`,
     exit: 1,
   },
-  'etcd-data-lost': {
+  'Q4015 etcd-data-lost': {
     title: 'etcd member lost its data',
     message: 'this etcd member has lost data that it had acknowledged: {dataDir} was emptied or damaged',
     remedy:
@@ -113,7 +113,7 @@ quorate machine replace removes the member and adds it again as a learner, which
 other members. Check first that the data is really lost: a disk that is not mounted looks the same.`,
     exit: 1,
   },
-  'kubeadm-failed': {
+  'Q4016 kubeadm-failed': {
     title: 'kubeadm failed',
     message: '{what} failed: {output}',
     remedy: 'read the log of the kubelet: quorate ssh {machine} -- journalctl -u kubelet -n 50. Then run the same command again',
@@ -121,7 +121,7 @@ other members. Check first that the data is really lost: a disk that is not moun
 /etc/kubernetes/kubeadm.yaml. The message above is the output of kubeadm.`,
     exit: 1,
   },
-  'api-server-timed-out': {
+  'Q4017 api-server-timed-out': {
     title: 'No API server ready',
     message: 'no API server answered /readyz at its own address within {seconds} s',
     remedy: 'read the log of a control plane: quorate ssh MACHINE -- "tail -n 20 /var/log/pods/kube-system_kube-apiserver-*/*/*.log"',
@@ -130,7 +130,7 @@ with quorate status -o wide. On a slow computer, the containers may still be sta
 again to continue waiting.`,
     exit: 5,
   },
-  'checks-failed': {
+  'Q4018 checks-failed': {
     title: 'Checks failed',
     message: '{failed} of {total} checks still fail after {seconds} s',
     remedy: 'see which checks fail and why: quorate check',
@@ -138,7 +138,7 @@ again to continue waiting.`,
 pass. Each failed check names the machine, what was observed and the next command.`,
     exit: 4,
   },
-  'etcd-quorum-at-risk': {
+  'Q4020 etcd-quorum-at-risk': {
     title: 'etcd would lose its quorum',
     message:
       'this step stops the etcd member on {machine}, but only {healthy} of {members} members are healthy; the others must still form a quorum of {quorum}',
@@ -147,7 +147,7 @@ pass. Each failed check names the machine, what was observed and the next comman
 fewer.`,
     exit: 1,
   },
-  'etcd-membership-unchanged': {
+  'Q4021 etcd-membership-unchanged': {
     title: 'etcd membership change failed',
     message: '{what} failed within {seconds} s: {reason}',
     remedy: 'check the members with quorate check, then run the same command again; it continues where it stopped',
@@ -162,7 +162,7 @@ To investigate:
   quorate ssh NAME -- journalctl -u quorate-etcd-join -u etcd -n 50`,
     exit: 1,
   },
-  'etcd-quorum-missing': {
+  'Q4022 etcd-quorum-missing': {
     title: 'No etcd quorum',
     message: 'most etcd members do not answer, so the cluster accepts no changes',
     remedy: 'start the machines whose members do not answer (quorate etcd status lists them). If their disks are lost: quorate recover',
@@ -170,7 +170,7 @@ To investigate:
 cannot join or leave. Members that start again with their data restore the quorum by themselves.`,
     exit: 1,
   },
-  'external-balancer-unreachable': {
+  'Q4023 external-balancer-unreachable': {
     title: 'Your load balancer does not reach an API server',
     message: 'no API server answered through your load balancer at {endpoint} within {seconds} s: {reason}',
     remedy:
@@ -184,7 +184,7 @@ Typical causes:
   - it keeps the source address, so a control plane cannot reach itself through it`,
     exit: 5,
   },
-  'external-etcd-unreachable': {
+  'Q4024 external-etcd-unreachable': {
     title: 'External etcd unreachable',
     message: 'the external etcd member at {endpoint} did not accept a TLS connection with your certificate: {reason}',
     remedy: 'test it: etcdctl --endpoints https://{endpoint} --cacert CA --cert CERT --key KEY endpoint status',
@@ -196,7 +196,7 @@ If authentication is enabled in etcd, its JSON gateway rejects certificates with
 certificate without one.`,
     exit: 5,
   },
-  'external-etcd-too-old': {
+  'Q4025 external-etcd-too-old': {
     title: 'External etcd too old',
     message: 'the external etcd member at {endpoint} runs {version}; Kubernetes needs {minimum} or newer',
     remedy: 'upgrade etcd one minor version at a time, then run the same command again',
@@ -204,7 +204,7 @@ certificate without one.`,
 or restore removed members. Use the latest patch release of your minor version.`,
     exit: 1,
   },
-  'external-etcd-alarm': {
+  'Q4026 external-etcd-alarm': {
     title: 'External etcd has an alarm',
     message: 'the external etcd member at {endpoint} reports the alarm {alarm} of member {member}',
     remedy: 'fix the cause first (etcdctl alarm list); for NOSPACE: compact, defragment, then etcdctl alarm disarm',
@@ -212,7 +212,7 @@ or restore removed members. Use the latest patch release of your minor version.`
 such an etcd cluster.`,
     exit: 1,
   },
-  'external-etcd-without-quorum': {
+  'Q4027 external-etcd-without-quorum': {
     title: 'External etcd has no quorum',
     message: 'cannot use the external etcd member at {endpoint}: {why} ({members} members, {quorum} are needed)',
     remedy: 'check all members: etcdctl endpoint status --cluster -w table',
@@ -220,7 +220,7 @@ such an etcd cluster.`,
 cluster.`,
     exit: 1,
   },
-  'etcd-leader-not-moved': {
+  'Q4028 etcd-leader-not-moved': {
     title: 'etcd leader did not move',
     message: 'the etcd member {member} is still the leader after {seconds} s, so it was not stopped or removed: {reason}',
     remedy: 'check the other members with quorate status -o wide, then run the same command again',
@@ -229,7 +229,7 @@ quorate therefore transfers the leadership to a healthy member, which takes less
 does not take over, it is usually too slow or too far behind. Nothing was stopped.`,
     exit: 1,
   },
-  'etcd-data-foreign': {
+  'Q4029 etcd-data-foreign': {
     title: 'etcd data of another cluster',
     message: '{dataDir} contains the data of another etcd cluster: {found}. This cluster is {expected}',
     remedy:
@@ -241,14 +241,14 @@ To investigate:
   quorate ssh NAME -- ls -l /var/lib/etcd/member/snap /var/lib/etcd/member/wal`,
     exit: 1,
   },
-  'unknown-machine': {
+  'Q4030 unknown-machine': {
     title: 'Unknown machine',
     message: 'there is no machine {machine} in this cluster; it has {names}',
     remedy: 'list the machines: quorate machines',
     explain: `The cluster file lists the machines in spec.machines. Nothing was changed.`,
     exit: 2,
   },
-  'cluster-not-built': {
+  'Q4031 cluster-not-built': {
     title: 'Cluster not found on this computer',
     message: 'this computer has no credentials for the cluster {cluster}',
     remedy: 'create the cluster with quorate up; if it runs on existing hosts, get its credentials with quorate adopt USER@HOST',
@@ -256,7 +256,7 @@ To investigate:
 control planes. quorate adopt copies them from a control plane over SSH.`,
     exit: 1,
   },
-  'etcd-snapshot-failed': {
+  'Q4032 etcd-snapshot-failed': {
     title: 'etcd snapshot failed',
     message: 'could not take a complete etcd snapshot for {path}: {reason}',
     remedy: 'check the members with quorate status -o wide, and the free space of {path} with df -h',
@@ -264,7 +264,7 @@ control planes. quorate adopt copies them from a control plane over SSH.`,
 deletes an incomplete file and keeps an older snapshot with the same name.`,
     exit: 1,
   },
-  'etcd-not-defragmented': {
+  'Q4033 etcd-not-defragmented': {
     title: 'etcd defragmentation failed',
     message: 'the etcd member {member} did not finish defragmenting its database',
     remedy:
@@ -273,7 +273,7 @@ deletes an incomplete file and keeps an older snapshot with the same name.`,
 member keeps the old file and no data is lost. The remaining members were not defragmented.`,
     exit: 1,
   },
-  'etcd-still-full': {
+  'Q4034 etcd-still-full': {
     title: 'etcd database still full',
     message: 'the database of the etcd member {member} needs {size} MiB after defragmentation, and its quota is {quota} MiB',
     remedy: 'delete objects that are not needed, for example quorate kubectl delete events -A --all; then run quorate etcd defrag again',
@@ -282,7 +282,7 @@ than 80 % of the quota, so it will soon reject writes again. To see which object
   quorate kubectl get --raw /metrics | grep apiserver_resource_objects | sort -k2 -g | tail`,
     exit: 1,
   },
-  'rollout-stopped': {
+  'Q4045 rollout-stopped': {
     title: 'Change stopped',
     message: '{machines} not changed; previous configuration still in use',
     remedy: 'fix the error above, in the file or on the machine, then run: {apply}',
@@ -292,7 +292,7 @@ and the other machines keep serving with their previous configuration.
 Apply the corrected file to repair the failed machine and continue. quorate plan shows the order.`,
     exit: 1,
   },
-  'rollout-gate-not-met': {
+  'Q4046 rollout-gate-not-met': {
     title: 'Cluster not healthy enough to continue',
     message: 'this check still fails after {seconds} s: {claim} ({evidence})',
     remedy: 'run quorate check, repair what it reports, then run: {apply}',
@@ -301,7 +301,7 @@ a leader, every API server must be ready, and the API must answer at the endpoin
 could make the API unavailable.`,
     exit: 1,
   },
-  'control-plane-not-started': {
+  'Q4047 control-plane-not-started': {
     title: 'Control plane does not start',
     message: '{reason}',
     remedy:
@@ -313,7 +313,7 @@ were not put back, because the program was not healthy with them either, or its 
 Apply a corrected file to repair this machine first.`,
     exit: 1,
   },
-  'machine-of-another-cluster': {
+  'Q4048 machine-of-another-cluster': {
     title: 'Machine belongs to another cluster',
     message: 'this machine belongs to the cluster {other}; no machine was changed',
     remedy:
@@ -325,7 +325,7 @@ With other certificates, the machine would lose all connections to its cluster. 
 cluster, use its command to remove the machine, such as kubeadm reset.`,
     exit: 1,
   },
-  'cluster-not-known-here': {
+  'Q4049 cluster-not-known-here': {
     title: 'Cluster was created on another computer',
     message: '{cluster} is in service, but this computer has no credentials for it; nothing was changed',
     remedy: 'quorate adopt root@{address}',
@@ -336,7 +336,7 @@ quorate adopt copies the credentials and the last applied file from a control pl
 SSH. Run it again after another operator has replaced the certificate authorities.`,
     exit: 1,
   },
-  'cluster-changed-elsewhere': {
+  'Q4050 cluster-changed-elsewhere': {
     title: 'Another operator changed the cluster',
     message: '{by} changed {cluster} at {at} UTC, after the last change from this computer; nothing was changed',
     remedy: 'get the current file with quorate adopt root@{address}, merge your edits into it, then apply it',
@@ -346,7 +346,7 @@ contain it.
 The control planes store the last applied file together with a number that increases with each change.`,
     exit: 1,
   },
-  'cluster-in-two-places': {
+  'Q4052 cluster-in-two-places': {
     title: 'Cluster exists in a lab and on hosts',
     message: '{cluster} exists both as a lab on this computer and on existing hosts',
     remedy: 'choose one: export QUORATE_PLACE=lab, or QUORATE_PLACE=hosts. To delete the lab: quorate down lab/{cluster}',
@@ -359,7 +359,7 @@ example for one command:
   QUORATE_PLACE=lab quorate upgrade prod.yaml`,
     exit: 2,
   },
-  'saved-record-too-new': {
+  'Q4053 saved-record-too-new': {
     title: 'Record of a newer quorate',
     message: '{file} was written by a newer version of quorate ({reason})',
     remedy: 'update quorate on this computer, then run the same command again',
@@ -369,7 +369,7 @@ can record settings that this one does not know. This version would revert them,
 Use the version with which the last change was made, or a later one. Records of earlier versions remain readable.`,
     exit: 1,
   },
-  'saved-record-damaged': {
+  'Q4054 saved-record-damaged': {
     title: 'Damaged record of a change',
     message: '{file} is damaged: {reason}',
     remedy:
@@ -380,7 +380,7 @@ that somebody edited the file. Without the record, quorate could revert the last
 Each control plane has a copy in /etc/quorate. quorate adopt copies it to this computer. The next change writes it to all control planes.`,
     exit: 1,
   },
-  'adopt-not-possible': {
+  'Q4051 adopt-not-possible': {
     title: 'Cannot adopt a cluster from this machine',
     message: '{address}: {reason}',
     remedy: 'name a control plane of a cluster that was created with quorate apply',

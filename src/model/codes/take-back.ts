@@ -4,7 +4,7 @@ const correct = 'correct the file, usually a flag in spec.controlPlane.extraArgs
 
 /** Q435: static pods that are taken back, and etcd data that is set aside. */
 export const takeBackCodes = {
-  'flag-rejected': {
+  'Q4351 flag-rejected': {
     title: 'A program rejects a flag',
     message: '{program} rejects its new flags: {complaint}',
     remedy: 'correct {field}, then run the same command again',
@@ -14,7 +14,7 @@ previous flags.
 If the cluster file does not have this flag, look for a patch of your own in /etc/kubernetes/patches on the machine.`,
     exit: 2,
   },
-  'manifests-taken-back': {
+  'Q4352 manifests-taken-back': {
     title: 'New configuration taken back',
     message: 'the new configuration failed, and the machine serves again with the previous one. {reason}',
     remedy: correct,
@@ -25,7 +25,7 @@ Certificates, installed programs and data stay as they are. After a failed upgra
 has the new version: repeat the upgrade, or return with quorate upgrade --back.`,
     exit: 1,
   },
-  'manifests-partly-taken-back': {
+  'Q4353 manifests-partly-taken-back': {
     title: 'New configuration partly taken back',
     message: 'the new configuration failed, and the machine serves again with the previous one, except for {stays}. {reason}',
     remedy: correct,
@@ -34,7 +34,7 @@ manifests back, except those of programs that may have stored data in a new form
 with another minor version, and an API server that has answered with another encryption configuration.`,
     exit: 1,
   },
-  'control-plane-stays-down': {
+  'Q4354 control-plane-stays-down': {
     title: 'Control plane does not recover',
     message: 'the new configuration failed: {reason}. After it was taken back as far as possible, {afterwards}',
     remedy: 'find the cause with quorate check and the logs in /var/log/pods on {machine}, then run {apply}',
@@ -45,7 +45,7 @@ The cause is usually outside the manifests: a file that a flag names, a certific
 server that has answered with another encryption configuration keeps it, because it may have encrypted data.`,
     exit: 1,
   },
-  'restart-unfinished': {
+  'Q4355 restart-unfinished': {
     title: 'Restart of the static pods not completed',
     message: 'the restart of the static pods ended early: {reason}',
     remedy: 'remove the cause, then run the same command again',
@@ -53,7 +53,7 @@ server that has answered with another encryption configuration keeps it, because
 write a file or start a service, or somebody stopped it. The next command continues where it ended.`,
     exit: 1,
   },
-  'no-room-to-set-aside': {
+  'Q4356 no-room-to-set-aside': {
     title: 'No space to set data aside',
     message:
       'its etcd member must copy the data again and keep its previous data. That needs {needMiB} MiB in {folder}, but {freeMiB} MiB are free',
@@ -63,7 +63,7 @@ write a file or start a service, or somebody stopped it. The next command contin
 that you do not need it, delete the folder member yourself.`,
     exit: 1,
   },
-  'etcd-data-newer': {
+  'Q4357 etcd-data-newer': {
     title: 'Data that was set aside is newer',
     message:
       'its previous etcd data is newer than the recovered cluster: revision {revision}, recovered was {recovered}. It is now in {folder}',

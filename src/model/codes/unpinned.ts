@@ -1,7 +1,7 @@
 import type { CodeEntries } from '../problem.js'
 
 export const unpinnedCodes = {
-  'kubernetes-programs-unavailable': {
+  'Q2014 kubernetes-programs-unavailable': {
     title: 'Cannot get this version of Kubernetes',
     message: 'cannot get the programs of Kubernetes {version}: {reason}',
     remedy:
@@ -10,7 +10,7 @@ export const unpinnedCodes = {
 means that the version was not released, or that the mirror in QUORATE_RELEASES_URL lacks the archive or its file .sha512.`,
     exit: 5,
   },
-  'kubernetes-programs-unusable': {
+  'Q2015 kubernetes-programs-unusable': {
     title: 'Programs of Kubernetes cannot be used',
     message: 'cannot use {from} as Kubernetes {version}: {reason}',
     remedy: 'use the programs of exactly this version: quorate bundle build {version} --from FOLDER',
@@ -19,7 +19,7 @@ for the processor type of this computer. Each must report the version, without a
 glibc, because it runs on hosts and in images that have no other libraries.`,
     exit: 2,
   },
-  'kubernetes-programs-differ': {
+  'Q2016 kubernetes-programs-differ': {
     title: 'Programs of Kubernetes differ from those of the cluster',
     message: 'Kubernetes {version} from {from} has the digest {found}, but the cluster has recorded {expected}',
     remedy:
@@ -29,7 +29,7 @@ with that version. Either the cluster was built from a folder or another mirror,
 In the second case, find out why before you use that server again. To change to another build, upgrade to another patch.`,
     exit: 1,
   },
-  'version-is-pinned': {
+  'Q2017 version-is-pinned': {
     title: 'A pinned version cannot come from a folder',
     message: 'Kubernetes {version} is pinned, so its programs must match the checksums in this release of quorate',
     remedy:

@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q415: changes of the Kubernetes version. Q417: updates of single components. */
 export const upgradeCodes = {
-  'upgrade-skips-version': {
+  'Q4150 upgrade-skips-version': {
     title: 'Upgrade skips a minor version',
     message: 'a cluster cannot change from {from} to {to} at once; {between} is between them',
     remedy: 'change to a patch of {between} first: quorate upgrade --to {between}.PATCH',
@@ -12,7 +12,7 @@ neighbouring minor versions: a new API server stores objects so that the previou
 Version skew policy: https://kubernetes.io/releases/version-skew-policy/`,
     exit: 2,
   },
-  'upgrade-to-older-version': {
+  'Q4151 upgrade-to-older-version': {
     title: 'Older version requested',
     message: 'the cluster runs {from}, and {to} is older',
     remedy: 'to go back, run: quorate upgrade --back --to {to}',
@@ -20,14 +20,14 @@ Version skew policy: https://kubernetes.io/releases/version-skew-policy/`,
 because a kubelet must not be newer than an API server.`,
     exit: 2,
   },
-  'upgrade-back-to-newer-version': {
+  'Q4152 upgrade-back-to-newer-version': {
     title: 'Newer version requested with --back',
     message: 'the cluster runs {from}, and {to} is newer',
     remedy: 'run the same command without --back',
     explain: `With --back, you can only choose a version that is older than the current one.`,
     exit: 2,
   },
-  'downgrade-adds-control-plane': {
+  'Q4163 downgrade-adds-control-plane': {
     title: 'New control plane in a downgrade',
     message: 'the file adds the control plane {names}, and also changes Kubernetes from {from} to the older version {to}',
     remedy: 'remove {names} from the file, and run the same command again. Then add the machine: quorate machine add NAME',
@@ -35,7 +35,7 @@ because a kubelet must not be newer than an API server.`,
 kubelets of all other machines would be newer, which Kubernetes does not support. Nothing was changed.`,
     exit: 2,
   },
-  'cluster-unhealthy': {
+  'Q4153 cluster-unhealthy': {
     title: 'Cluster not healthy enough for this change',
     message: '{failed} of {total} checks fail: {first}',
     remedy: 'see all of them: quorate check. Repair the cluster, then run the same command again',
@@ -49,7 +49,7 @@ cluster runs, first write the running version into the file. quorate plan shows 
 An interrupted change continues without this check.`,
     exit: 4,
   },
-  'upgrade-removes-objects': {
+  'Q4154 upgrade-removes-objects': {
     title: 'Objects of a removed API',
     message: 'Kubernetes {to} does not support {api}, but the cluster has {count} objects of it: {names}',
     remedy: 'delete them, or store them with a newer API version: quorate kubectl get {resource} --all-namespaces',
@@ -57,7 +57,7 @@ An interrupted change continues without this check.`,
 delete the namespaces that contain them. The release notes of each version list the removed API versions. Nothing was changed.`,
     exit: 1,
   },
-  'upgrade-nothing-newer': {
+  'Q4156 upgrade-nothing-newer': {
     title: 'No newer version',
     message: 'the cluster runs {from}, and this release of quorate pins no newer version that it can change to',
     remedy: 'name the version, with the number of a patch: quorate upgrade --to {next}.PATCH',
@@ -65,7 +65,7 @@ delete the namespaces that contain them. The release notes of each version list 
 --to, it accepts any patch of a supported minor version. The patches are listed at https://kubernetes.io/releases/`,
     exit: 2,
   },
-  'node-not-back': {
+  'Q4157 node-not-back': {
     title: 'Node not Ready after a kubelet upgrade',
     message: '{node} is not Ready with kubelet {version} after {seconds} s: {reason}',
     remedy: 'read the log: quorate ssh {node} journalctl -u kubelet -n 50. Then run the same command again',
@@ -76,7 +76,7 @@ Common causes: a kubelet flag or setting that the new version no longer accepts,
 it does not support.`,
     exit: 1,
   },
-  'version-in-file-differs': {
+  'Q4158 version-in-file-differs': {
     title: 'File contains another Kubernetes version',
     message: 'the cluster runs Kubernetes {from}, but {file} contains {to}',
     remedy: 'to keep {from}, write kubernetesVersion: {from} into {file}. To change to {to} first: quorate upgrade {flags} {file}',
@@ -87,7 +87,7 @@ quorate init writes the newest version, so a new file for an older cluster needs
 also remove the line with kubernetesVersion: then the cluster keeps its version.`,
     exit: 2,
   },
-  'packages-not-updated': {
+  'Q4170 packages-not-updated': {
     title: 'Packages of the load balancer not updated',
     message: 'apt could not update the load balancer on {machine}: {output}',
     remedy: 'repair what apt reports: quorate ssh {machine} -- apt-get -f install. Then run the same command again',
@@ -101,7 +101,7 @@ Common causes:
   - the new version rejects the configuration: journalctl -u haproxy -n 50 shows the reason. The previous program continues to run`,
     exit: 1,
   },
-  'coredns-not-updated': {
+  'Q4171 coredns-not-updated': {
     title: 'CoreDNS not updated',
     message: 'the new pods of CoreDNS are not ready after {seconds} s',
     remedy: 'see why: quorate kubectl -n kube-system describe pods -l k8s-app=kube-dns. Then run the same command again',

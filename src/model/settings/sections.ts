@@ -1,6 +1,4 @@
 import type { z } from 'zod'
-import { addonSettings } from '../../features/addons/settings.js'
-import { metricsSettings } from '../../features/metrics/settings.js'
 import { controlPlaneSettings } from './control-plane.js'
 import { egressSettings } from './egress.js'
 import { etcdSettings } from './etcd.js'
@@ -8,6 +6,7 @@ import { keepSettings, machineKeepSettings } from './keep.js'
 import { machineSettings } from './machine.js'
 import { endpointNameSettings, zoneSubnetSettings } from './names.js'
 import { dnsSettings, machineNodeSettings, nodeSettings } from './nodes.js'
+import { featureSettings } from './of-features.js'
 import { securitySettings } from './security.js'
 import { loadBalancerSettings, networkSettings } from './services.js'
 
@@ -22,8 +21,7 @@ export const sections = {
     ...securitySettings,
     ...egressSettings,
     ...nodeSettings,
-    ...addonSettings,
-    ...metricsSettings,
+    ...featureSettings,
     ...keepSettings,
   },
   endpoint: {

@@ -1,5 +1,5 @@
 import type { Seen } from '../../model/snapshot.js'
-import type { Part, Sight } from '../../observe/parts.js'
+import { ofFeatureParts, type Part, type Sight } from '../../observe/parts.js'
 
 const [second, minute] = [1000, 60_000]
 
@@ -16,7 +16,6 @@ export const intervalsMs: Readonly<Record<WatchedPart, number>> = {
   endpoint: 10 * second,
   leases: 15 * second,
   nodes: 15 * second,
-  hosted: 15 * second,
   balancers: 20 * second,
   machines: minute,
   pods: minute,
@@ -38,6 +37,7 @@ export const intervalsMs: Readonly<Record<WatchedPart, number>> = {
   permissions: 10 * minute,
   writes: 10 * minute,
   startup: 30 * minute,
+  ...ofFeatureParts('watchEveryMs'),
 }
 
 /** Stale when the next two looks are missing. A look may take some seconds itself. */

@@ -2,7 +2,7 @@ import type { CodeEntries } from '../../problem.js'
 
 /** Q11: names, addresses and subnets. */
 export const addressCodes = {
-  'invalid-name': {
+  'Q1101 invalid-name': {
     title: 'Invalid name',
     message: '{field} is "{found}": {why}',
     remedy: 'write {suggestion}',
@@ -11,7 +11,7 @@ lower case letters, digits and hyphens, with a letter or digit at both ends. The
 such parts, separated by dots, and at most 63 characters in all.`,
     exit: 2,
   },
-  'duplicate-machine-name': {
+  'Q1102 duplicate-machine-name': {
     title: 'Duplicate machine name',
     message: 'the name {name} is already used by {other}',
     remedy: 'choose another name for this machine',
@@ -19,14 +19,14 @@ such parts, separated by dots, and at most 63 characters in all.`,
 other's Node object.`,
     exit: 2,
   },
-  'duplicate-machine-address': {
+  'Q1103 duplicate-machine-address': {
     title: 'Duplicate machine address',
     message: '{name} and {other} have the same address {address}',
     remedy: 'give {name} its own address',
     explain: `SSH, etcd and the load balancers reach every machine at its own address.`,
     exit: 2,
   },
-  'invalid-address': {
+  'Q1104 invalid-address': {
     title: 'Invalid IPv4 address',
     message: '{field} is "{found}", which is not an IPv4 address{why}',
     remedy: 'write four numbers from 0 to 255 without leading zeros, for example 10.99.0.21',
@@ -34,7 +34,7 @@ other's Node object.`,
 be a host name; the name of the API belongs in spec.endpoint.name. Leading zeros are rejected because some programs read 010 as octal.`,
     exit: 2,
   },
-  'machine-outside-subnet': {
+  'Q1105 machine-outside-subnet': {
     title: 'Machine outside the machine subnet',
     message: '{name} has the address {address}, which is outside {subnet}{derived}',
     remedy:
@@ -44,7 +44,7 @@ pod traffic to each other directly. If the file does not set spec.network.machin
 machines.`,
     exit: 2,
   },
-  'unusable-address': {
+  'Q1106 unusable-address': {
     title: 'Address cannot belong to a machine',
     message: '{field} is {address}, {why}',
     remedy: 'choose another address in {subnet}',
@@ -52,14 +52,14 @@ machines.`,
 127.0.0.0/8 and everything from 224.0.0.0 on cannot be assigned to a machine.`,
     exit: 2,
   },
-  'invalid-subnet': {
+  'Q1107 invalid-subnet': {
     title: 'Invalid subnet',
     message: '{field} is "{found}", which is not an IPv4 subnet',
     remedy: 'write an address, a slash and a prefix length, for example 10.244.0.0/16',
     explain: `Subnets use CIDR notation: the first address, a slash and the prefix length. IPv6 is not supported yet.`,
     exit: 2,
   },
-  'subnet-has-host-bits': {
+  'Q1108 subnet-has-host-bits': {
     title: 'Subnet has host bits set',
     message: '{field} is {found}, but this /{length} starts at {meant}',
     remedy: 'write {meant}/{length}',
@@ -67,14 +67,14 @@ machines.`,
 disagree about the range.`,
     exit: 2,
   },
-  'subnets-overlap': {
+  'Q1109 subnets-overlap': {
     title: 'Subnets overlap',
     message: '{field} {subnet} overlaps {otherField} {otherSubnet}',
     remedy: 'change one of them; 10.0.0.0/8, 172.16.0.0/12 and 192.168.0.0/16 are private address ranges',
     explain: `Machines, pods and Services need separate subnets. A node cannot route an address that belongs to two of them.`,
     exit: 2,
   },
-  'pod-subnet-too-small': {
+  'Q1110 pod-subnet-too-small': {
     title: 'Pod subnet too small',
     message: 'the pod subnet {subnet} has no /{size} left for {name}: {why}',
     remedy: 'make spec.network.podSubnet at least a /{length}, or {instead}',
@@ -84,7 +84,7 @@ disagree about the range.`,
 With your own plugin, the controller manager gives each node the next free part, unless allocate-node-cidrs is false.`,
     exit: 2,
   },
-  'service-subnet-size': {
+  'Q1111 service-subnet-size': {
     title: 'Unsupported size of the Service subnet',
     message: 'the Service subnet {subnet} is too {what}: quorate supports /12 to /28',
     remedy: 'write a subnet of a supported size, for example 10.96.0.0/16',
@@ -92,7 +92,7 @@ With your own plugin, the controller manager gives each node the next free part,
 for cluster DNS, which uses the tenth address.`,
     exit: 2,
   },
-  'lab-gateway-taken': {
+  'Q1113 lab-gateway-taken': {
     title: 'Address reserved for the lab gateway',
     message: '{what} {address}, which the lab uses as its gateway',
     remedy: 'choose another address in {subnet}, or set spec.ssh to use existing hosts',
@@ -100,7 +100,7 @@ for cluster DNS, which uses the tenth address.`,
 subnet is its gateway. This rule applies only when the file does not set spec.ssh.`,
     exit: 2,
   },
-  'invalid-dns-domain': {
+  'Q1112 invalid-dns-domain': {
     title: 'Invalid DNS domain',
     message: 'spec.network.dnsDomain is "{found}": {why}',
     remedy: 'write labels of lower case letters, digits and hyphens, separated by dots, for example cluster.local',

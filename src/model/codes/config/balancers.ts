@@ -2,7 +2,7 @@ import type { CodeEntries } from '../../problem.js'
 
 /** Q14: balancers in front of the API servers; Q15: zones. */
 export const balancerCodes = {
-  'no-balancer': {
+  'Q1401 no-balancer': {
     title: 'No balancer',
     message: 'the balancer {kind} needs machines with the role balancer, and there are none',
     remedy: 'add balancer to the roles of the control planes, or add two machines with the role balancer',
@@ -11,7 +11,7 @@ point of failure has three machines with all roles. Separate balancers keep clie
 control planes.`,
     exit: 2,
   },
-  'single-balancer': {
+  'Q1402 single-balancer': {
     title: 'Only one balancer',
     message: '{machine} is the only balancer: if it fails, clients cannot reach the API',
     remedy: 'add the role balancer to a second machine',
@@ -19,14 +19,14 @@ control planes.`,
 point of failure.`,
     exit: 2,
   },
-  'unused-balancer-role': {
+  'Q1403 unused-balancer-role': {
     title: 'Role balancer has no effect',
     message: '{name} has the role balancer, but the balancer {kind} does not use it',
     remedy: 'remove the role, or set spec.balancer to haproxy-keepalived',
     explain: `With node-local, every node runs its own proxy. With external, your own load balancer does the work.`,
     exit: 2,
   },
-  'too-many-balancers': {
+  'Q1404 too-many-balancers': {
     title: 'Too many balancers',
     message: '{count} balancers share one virtual IP; at most {most} are supported',
     remedy: 'remove the role balancer from some machines; three are enough',
@@ -35,7 +35,7 @@ virtual IP. Equal priorities could give two machines the same address. With Pace
 with all others, and each further one makes a takeover slower.`,
     exit: 2,
   },
-  'too-few-balancers': {
+  'Q1671 too-few-balancers': {
     title: 'Too few balancers for a majority',
     message:
       'the balancer {kind} needs {fewest} or more machines with the role balancer, and the file has {count}: with fewer, no majority is left when one fails',
@@ -44,7 +44,7 @@ with all others, and each further one makes a takeover slower.`,
 so the failure of either would take the address away from both. Three balancers survive the loss of one.`,
     exit: 2,
   },
-  'even-balancers': {
+  'Q1672 even-balancers': {
     title: 'Even number of balancers',
     message: '{count} balancers survive the loss of {survives}, the same as {odd}: the majority of {count} is {needed}',
     remedy: 'remove the role balancer from one machine, or add it to one more',
@@ -52,7 +52,7 @@ so the failure of either would take the address away from both. Three balancers 
 halves, neither has the address.`,
     exit: 2,
   },
-  'balancer-majority-in-one-zone': {
+  'Q1673 balancer-majority-in-one-zone': {
     title: 'Virtual IP depends on one zone',
     message: 'zone {zone} has {count} of {all} balancers: its failure leaves {left}, and the majority is {quorum}',
     remedy: '{how}',
@@ -60,7 +60,7 @@ halves, neither has the address.`,
 half. Use three zones with at least one balancer each.`,
     exit: 2,
   },
-  'balancer-node-id-unusable': {
+  'Q1674 balancer-node-id-unusable': {
     title: 'Address of a balancer gives no usable node ID',
     message: 'the address {address} gives {name} the node ID {id}, {why}',
     remedy: 'give {name} an address that ends in two other numbers',
@@ -68,14 +68,14 @@ half. Use three zones with at least one balancer each.`,
 so that it stays the same when other balancers join or leave.`,
     exit: 2,
   },
-  'role-in-one-zone': {
+  'Q1501 role-in-one-zone': {
     title: 'All in one zone',
     message: '{count} {what} are in zone {zone}: if the zone fails, you lose the {loses}',
     remedy: 'move one of them to another zone: {zones}',
     explain: `A zone is a failure domain: machines that fail together, such as a rack, a room or a virtualization host.`,
     exit: 2,
   },
-  'etcd-majority-in-one-zone': {
+  'Q1502 etcd-majority-in-one-zone': {
     title: 'etcd quorum depends on one zone',
     message: 'zone {zone} has {count} of {all} etcd members: its failure leaves {left}, and the quorum is {quorum}',
     remedy: '{how}',
@@ -83,7 +83,7 @@ so that it stays the same when other balancers join or leave.`,
 with at least one member each.`,
     exit: 2,
   },
-  'machines-without-zone': {
+  'Q1503 machines-without-zone': {
     title: 'Some machines have no zone',
     message: '{machines} {have} no zone, but other machines have one',
     remedy: 'set a zone for every machine, or for none',
@@ -91,7 +91,7 @@ with at least one member each.`,
 across zones only on nodes that have the zone label.`,
     exit: 2,
   },
-  'single-zone': {
+  'Q1504 single-zone': {
     title: 'Only one zone',
     message: 'all {count} machines are in zone {zone}: the cluster does not survive the loss of this zone',
     remedy: 'spread them across three zones, or set no zone',

@@ -2,7 +2,7 @@ import type { CodeEntries } from '../../problem.js'
 
 /** Q10: the file as text and the shape of its fields. */
 export const fileCodes = {
-  'invalid-yaml': {
+  'Q1001 invalid-yaml': {
     title: 'Invalid YAML',
     message: 'invalid YAML: {reason}',
     remedy: 'correct the line; indent with spaces, and put quotes around text that contains ": " or " #"',
@@ -10,14 +10,14 @@ export const fileCodes = {
 a line above it: a missing quote, a tab, or an open bracket.`,
     exit: 2,
   },
-  'duplicate-field': {
+  'Q1002 duplicate-field': {
     title: 'Duplicate field',
     message: 'this field is set twice in the same mapping',
     remedy: 'keep one of the two',
     explain: `YAML parsers disagree about which of two equal keys counts, so quorate rejects both.`,
     exit: 2,
   },
-  'unknown-field': {
+  'Q1003 unknown-field': {
     title: 'Unknown field',
     message: 'unknown field {field}: {hint}',
     remedy: '{see}',
@@ -27,7 +27,7 @@ To list all fields, run quorate config explain. To check the file in your editor
 cluster.schema.json.`,
     exit: 2,
   },
-  'missing-field': {
+  'Q1004 missing-field': {
     title: 'Missing field',
     message: '{field} is missing',
     remedy: 'add it: {about}',
@@ -35,7 +35,7 @@ cluster.schema.json.`,
 address and roles of each machine. quorate init writes a file that sets them all.`,
     exit: 2,
   },
-  'wrong-type': {
+  'Q1005 wrong-type': {
     title: 'Wrong type',
     message: '{field} must be {expected}, not {found}',
     remedy: '{hint}',
@@ -43,21 +43,21 @@ address and roles of each machine. quorate init writes a file that sets them all
 list is written [a, b] or with a dash on each line.`,
     exit: 2,
   },
-  'unknown-value': {
+  'Q1006 unknown-value': {
     title: 'Unsupported value',
     message: '{field} cannot be {found}; supported: {values}',
     remedy: '{hint}',
     explain: `The field accepts a fixed set of values. quorate config explain FIELD lists them.`,
     exit: 2,
   },
-  'value-out-of-range': {
+  'Q1007 value-out-of-range': {
     title: 'Value out of range',
     message: '{field} is {found}; it must {limit}',
     remedy: 'quorate config explain {generic}',
     explain: `The value has the right type, but it is too small, too large or empty.`,
     exit: 2,
   },
-  'unreadable-cluster-file': {
+  'Q1009 unreadable-cluster-file': {
     title: 'Cannot read the cluster file',
     message: 'cannot read {file}: {reason}',
     remedy: 'name an existing file, or create one: quorate init --file cluster.yaml',
@@ -65,14 +65,14 @@ list is written [a, b] or with a dash on each line.`,
 argument, most commands use $QUORATE_FILE and then ./cluster.yaml.`,
     exit: 2,
   },
-  'multiple-documents': {
+  'Q1010 multiple-documents': {
     title: 'Several documents in one file',
     message: 'a second YAML document starts here; a cluster file describes one cluster',
     remedy: 'move the second cluster to its own file',
     explain: `A line of three dashes starts another document. Each cluster needs its own file.`,
     exit: 2,
   },
-  'empty-cluster-file': {
+  'Q1011 empty-cluster-file': {
     title: 'Empty cluster file',
     message: '{file} is empty',
     remedy: 'create a file to start from: quorate init --file {file} --force',
@@ -80,7 +80,7 @@ argument, most commands use $QUORATE_FILE and then ./cluster.yaml.`,
 file and redirects its output to the same file.`,
     exit: 2,
   },
-  'pasted-text': {
+  'Q1012 pasted-text': {
     title: 'Not plain YAML',
     message: 'here is {found}',
     remedy: '{fix}',

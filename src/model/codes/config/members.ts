@@ -2,7 +2,7 @@ import type { CodeEntries } from '../../problem.js'
 
 /** Q13: control planes and etcd members. */
 export const memberCodes = {
-  'no-control-plane': {
+  'Q1301 no-control-plane': {
     title: 'No control plane',
     message: 'no machine has the role control-plane',
     remedy: 'add control-plane to the roles of three machines',
@@ -10,7 +10,7 @@ export const memberCodes = {
 loss of one.`,
     exit: 2,
   },
-  'no-etcd': {
+  'Q1302 no-etcd': {
     title: 'No etcd',
     message: 'no machine has the role etcd, and spec.etcd.external is not set',
     remedy: 'add etcd to the roles of the control planes (stacked), or set spec.etcd.external to use your own etcd',
@@ -18,14 +18,14 @@ loss of one.`,
 outside the cluster.`,
     exit: 2,
   },
-  'etcd-both-internal-and-external': {
+  'Q1303 etcd-both-internal-and-external': {
     title: 'Both internal and external etcd',
     message: '{machines} would run etcd, but spec.etcd.external is set',
     remedy: 'remove the role etcd from the machines, or remove spec.etcd.external',
     explain: `A cluster uses one etcd cluster. API servers would not use the members on these machines.`,
     exit: 2,
   },
-  'even-etcd-members': {
+  'Q1304 even-etcd-members': {
     title: 'Even number of etcd members',
     message: '{count} etcd members survive the loss of {survives}, the same as {odd}: the quorum of {count} is {quorum}',
     remedy: 'use {odd} or {more} machines with the role etcd, or accept the cost with spec.etcd.allowEvenMembers: true',
@@ -35,7 +35,7 @@ more machine that can fail. Two members tolerate none.
 To replace a member, keep the full number of machines in the file.`,
     exit: 2,
   },
-  'single-machine-for-role': {
+  'Q1305 single-machine-for-role': {
     title: 'Single point of failure',
     message: '{machine} is the only {what}: if it fails, you lose the {loses}',
     remedy: 'to survive its loss, add {more}',
@@ -43,7 +43,7 @@ To replace a member, keep the full number of machines in the file.`,
 with the same roles to the file and apply it. The endpoint stays the same.`,
     exit: 2,
   },
-  'many-etcd-members': {
+  'Q1306 many-etcd-members': {
     title: 'Too many etcd members',
     message: '{count} etcd members: every write waits for {quorum} disks',
     remedy: 'use 5 members (tolerates 2 failures) or 7 (tolerates 3)',
@@ -51,7 +51,7 @@ with the same roles to the file and apply it. The endpoint stays the same.`,
 slower. The etcd documentation recommends at most seven.`,
     exit: 2,
   },
-  'control-plane-without-etcd': {
+  'Q1308 control-plane-without-etcd': {
     title: 'Control plane without etcd in a stacked cluster',
     message: '{name} has an API server but no etcd, while all etcd members run on control planes',
     remedy: 'add etcd to its roles, or run etcd on separate machines only',
@@ -59,7 +59,7 @@ slower. The etcd documentation recommends at most seven.`,
 If at least one member runs on a separate machine, every API server knows all members.`,
     exit: 2,
   },
-  'etcd-partly-stacked': {
+  'Q1309 etcd-partly-stacked': {
     title: 'etcd partly on control planes',
     message: 'etcd runs without an API server on {name}, but beside one on {others}',
     remedy: 'run all etcd members on control planes, or all of them on separate machines',
@@ -67,7 +67,7 @@ If at least one member runs on a separate machine, every API server knows all me
 the control planes or away from them later, except by a restore.`,
     exit: 2,
   },
-  'duplicate-role': {
+  'Q1307 duplicate-role': {
     title: 'Duplicate role',
     message: '{name} lists the role {role} twice',
     remedy: 'remove one; check whether you meant another role',

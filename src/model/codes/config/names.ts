@@ -2,7 +2,7 @@ import type { CodeEntries } from '../../problem.js'
 
 /** Q170, Q171: DNS names, SSH addresses and the subnets of zones. */
 export const nameCodes = {
-  'invalid-endpoint-name': {
+  'Q1705 invalid-endpoint-name': {
     title: 'Invalid name of the API',
     message: '{field} is "{found}": {why}',
     remedy: '{what}',
@@ -11,7 +11,7 @@ and dots, and neither https:// nor a port. spec.endpoint.extraNames also accepts
 beginning of a name.`,
     exit: 2,
   },
-  'endpoint-needs-address': {
+  'Q1706 endpoint-needs-address': {
     title: 'Endpoint without an address',
     message: 'spec.endpoint has no address {why}',
     remedy: '{what}',
@@ -19,7 +19,7 @@ beginning of a name.`,
 external or node-local. quorate never takes a virtual IP from DNS.`,
     exit: 2,
   },
-  'host-name-not-resolved': {
+  'Q1707 host-name-not-resolved': {
     title: 'Host name without exactly one address',
     message: 'the address of {name} cannot be taken from {host}: {why}',
     remedy: 'write its IPv4 address. If {host} is an alias of ssh_config, also write it as ssh.address of this machine',
@@ -27,7 +27,7 @@ external or node-local. quorate never takes a virtual IP from DNS.`,
 After that, it does not ask DNS for this name again. The name must have exactly one IPv4 address.`,
     exit: 2,
   },
-  'machine-outside-zone-subnet': {
+  'Q1708 machine-outside-zone-subnet': {
     title: 'Machine outside the subnet of its zone',
     message: '{name} is not in the subnet of a zone: {why}',
     remedy: '{what}',
@@ -35,7 +35,7 @@ After that, it does not ask DNS for this name again. The name must have exactly 
 can have the same subnet.`,
     exit: 2,
   },
-  'part-needs-one-subnet': {
+  'Q1709 part-needs-one-subnet': {
     title: 'Part of the cluster needs one subnet',
     message: '{part} works only within one subnet, but spec.network.zoneSubnets is set',
     remedy: '{what}',

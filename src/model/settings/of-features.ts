@@ -1,0 +1,5 @@
+// Made by scripts/generate-docs. Do not edit.
+import { addonSettings } from '../../features/addons/settings.js'
+import { metricsSettings } from '../../features/metrics/settings.js'
+
+export const featureSettings = { ...addonSettings, ...metricsSettings }
