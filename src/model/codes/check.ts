@@ -175,39 +175,6 @@ This check also fails if you have changed kubernetesVersion in the file, but not
 
 To see what would change, run quorate plan. To upgrade, run quorate upgrade.`,
   ),
-  'Q5211 hosted-replicas-missing': entry(
-    'Hosted control plane is missing replicas',
-    'quorate kubectl --file HOST.yaml -- get pods -A -o wide -l app.kubernetes.io/managed-by=quorate',
-    `The API servers, controller managers and schedulers of this cluster run as pods in its host cluster, each
-replica on a different node. With a replica missing, the cluster survives one failure less.
-
-Typical causes: a node of the host cluster is down or full, so the pod stays Pending; or the host's nodes
-cannot reach etcd of this cluster, so the API server restarts again and again.
-
-To investigate, run in the host cluster:
-  kubectl -n quorate-NAME describe pods
-  kubectl -n quorate-NAME logs deploy/kube-apiserver`,
-  ),
-  'Q5212 hosted-api-server-unreachable': entry(
-    'Hosted API server unreachable',
-    'quorate check HOST.yaml',
-    `The pod of the API server is Ready in the host cluster, but it does not answer at its node port or load
-balancer address. Check kube-proxy on that node, firewalls that block the node port, and other machines with
-the same address.`,
-  ),
-  'Q5213 hosted-disruption-budget-missing': entry(
-    'No PodDisruptionBudget for the hosted control plane',
-    '{apply}',
-    `The PodDisruptionBudget lets the host cluster evict only one pod of each component at a time. Without it,
-draining two nodes can stop two API servers. quorate apply and up create it again.`,
-  ),
-  'Q5214 hosted-address-not-assigned': entry(
-    'No address for the hosted control plane',
-    'quorate kubectl --file HOST.yaml -- get services -A',
-    `The Service of the API servers requests a fixed address from MetalLB in the host cluster. MetalLB does not
-assign it if another Service uses it, or if MetalLB is not running. To find out, run quorate check for the
-host cluster.`,
-  ),
   'Q5301 balancer-not-running': entry(
     'Load balancer not running',
     '{apply}',

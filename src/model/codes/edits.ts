@@ -52,20 +52,4 @@ them, or something else on the machine, such as a full disk or a port in use. Th
 machine.`,
     exit: 1,
   },
-  'Q4336 address-leaves-pool': {
-    title: 'A Service would lose its address',
-    message: '{application} has the address {address}, which is not in the new spec.loadBalancer.addressPool',
-    remedy: 'add {address}/32 to the pool, or add --accept-loss and tell the clients the new address',
-    explain: `MetalLB takes an address from a Service as soon as no pool contains it. The Service gets another address if one is free,
-and none if it asks for this one. Clients and DNS records that use the address stop working.`,
-    exit: 1,
-  },
-  'Q4337 address-loses-metallb': {
-    title: 'A Service would lose its address with MetalLB',
-    message: '{application} has the address {address} from MetalLB, which would be removed because the file has no spec.loadBalancer',
-    remedy: 'put spec.loadBalancer back, change the type of the Service, or add --accept-loss',
-    explain: `quorate removes MetalLB when spec.loadBalancer leaves the file. Then no node announces the addresses of its pools, including
-those of pools that you have created. Clients and DNS records that use them stop working.`,
-    exit: 1,
-  },
 } satisfies CodeEntries

@@ -57,14 +57,6 @@ the version of Kubernetes.`,
 say. A DaemonSet leaves a node whose labels it no longer selects. A kubelet that restarts ends the pods beyond its maxPods.`,
     exit: 1,
   },
-  'Q4512 component-switched-off': {
-    title: 'CoreDNS or kube-proxy would be removed',
-    message: '{field} is false, so {component} would be removed: {consequence}',
-    remedy: 'have its replacement ready and add --accept-loss, or remove the field',
-    explain: `Every application depends on these components. quorate deletes their objects, and the rules of kube-proxy on each node. To
-get a component back, remove the field and apply the file.`,
-    exit: 1,
-  },
   'Q5620 node-not-initialised': {
     title: 'The cloud controller has not initialised a node',
     message: '{evidence}',
