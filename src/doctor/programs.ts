@@ -16,7 +16,7 @@ import { systemd } from './systemd/rules.js'
 /** The programs whose files doctor reads. */
 export const programs: readonly Program[] = [haproxy, nginx, keepalived, corosync, pacemaker, etcd, kubernetes, certificates, systemd]
 
-/** All rules, also those that need no file. */
+/** All rules: those in the folder of each program, and those of live/, which need a running cluster instead of a file. */
 export const rules: readonly Rule[] = [...programs.flatMap((program) => program.rules), ...liveRules]
 
 /** The rules that `RULE` or `PROGRAM/*` names. Throws if there is none. */
