@@ -1,3 +1,5 @@
+import type { Plan } from '../../src/model/plan.js'
+import { DryRun } from '../../src/operate/change/dry-run.js'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { onTestFinished, vi } from 'vitest'
 import { FakeMachine, type Responder } from '../../src/machine/fake.js'
@@ -100,4 +102,13 @@ const problemsIn = (error: unknown): Problem[] => {
 export const thrownBy = (command: Promise<unknown>): Promise<Problem[]> => {
   started.push(command)
   return command.then(() => [], problemsIn)
+}
+
+/** The plan with which a dry run ends. */
+export const dryRunOf = (command: Promise<unknown>): Promise<Plan> => {
+  started.push(command)
+  return command.then(
+    () => Promise.reject(new Error('the dry run has a result')),
+    (error) => (error instanceof DryRun ? error.plan : Promise.reject(error)),
+  )
 }

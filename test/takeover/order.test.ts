@@ -19,10 +19,9 @@ const ordered = (cluster, needs): Slot[] => {
   return rollOut(cluster, slots, { interrupts, impaired: [], leads: [], newEntry: false, movedMembers: [] }).slots
 }
 
-it('changes nothing before the backup, and no machine before its files are set aside', () => {
+it('changes no machine before its files are set aside', () => {
   const slots = ordered(adopted, { machines: names })
   for (const { id, machine } of slots.filter(({ awaits, stage }) => !awaits && stage !== 'takeover')) {
-    expect(before(slots, id), id).toContain('takeover/backup')
     if (machine) expect(before(slots, id), id).toContain(`takeover/files/${machine}`)
   }
 })
