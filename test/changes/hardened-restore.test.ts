@@ -1,8 +1,9 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, expect, it } from 'vitest'
-import { stateOf } from '../../src/operate/state/state.js'
+import { journalOf, stateOf } from '../../src/operate/state/state.js'
 import { machine } from '../lab/clusters.js'
+import { previewed } from '../lab/previewed.js'
 import { hardened, storedForms } from './settings/hardened.setting.js'
 import { trialOf } from './settings/trial.js'
 
@@ -23,7 +24,13 @@ beforeAll(async () => {
   await trial.apply([hardened])
   backups.firstKey = await backUp()
   firstKeys = readFileSync(keysPath, 'utf8')
+})
+
+it('replaces the key in the rounds that its dry run shows', async () => {
+  const expectAsPreviewed = await previewed(journalOf(name, 'lab', trial.state), trial.run, ['secrets', 'rotate-key', file])
+  expect(readFileSync(keysPath, 'utf8')).toBe(firstKeys)
   await change('secrets', 'rotate-key', file)
+  expectAsPreviewed()
 })
 
 it('refuses a computer with outdated keys', async () => {

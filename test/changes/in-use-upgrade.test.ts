@@ -6,6 +6,7 @@ import { journalOf } from '../../src/operate/state/state.js'
 import { clusterInUse } from '../in-use/shop.js'
 import { started, whenNewAuthoritySigns } from '../lab/clusters.js'
 import { accessOf, startKeptWriters, writerNames } from '../lab/kept-writers.js'
+import { journalEvents, previewed } from '../lab/previewed.js'
 
 // The stage old-bundle has built the earlier version.
 const [from = '', to = ''] = knownVersions.slice(-2)
@@ -54,17 +55,7 @@ const atSecondControlPlane = () => {
   return (event) => started('control-plane/start/')(event) && ++count === 2
 }
 
-/** The events of all commands. A kill can leave a line incomplete. */
-const journal = () =>
-  readFileSync(journalOf(name, 'lab', state), 'utf8')
-    .split('\n')
-    .flatMap((line) => {
-      try {
-        return [JSON.parse(line)]
-      } catch {
-        return []
-      }
-    })
+const journal = journalOf(name, 'lab', state)
 
 /** Adds the steps that were running to the report of a failed write. */
 const withSteps = (events) => (report) => {
@@ -80,6 +71,7 @@ const withSteps = (events) => (report) => {
 
 /** Runs a command while clients use the application and write to the API. `before` runs while they already do. */
 const expectUnnoticed = async (args, before) => {
+  const expectAsPreviewed = await previewed(journal, run, args)
   const visitor = await startVisitor()
   const writers = startKeptWriters(accessOf(join(state, 'labs', name, 'cluster', 'kubeconfig'), token))
   await before()
@@ -87,9 +79,10 @@ const expectUnnoticed = async (args, before) => {
   const [written, visits] = await Promise.all([writers.stop(), visitor.stop()])
   expect(exit, out.slice(-3000) + err).toBe(0)
   expect(Math.min(written.writes, visits.length)).toBeGreaterThan(100)
-  const events = journal()
+  const events = journalEvents(journal)
   expect.soft(written.failed.map(withSteps(events)), written.retried.map(withSteps(events)).join('\n')).toEqual([])
   expect.soft(visits.filter((line) => line !== 'ok')).toEqual([])
+  expectAsPreviewed()
   await expectWorking()
   await expectEdits()
 

@@ -120,7 +120,11 @@ it('a switch that failed in its first phase is undone without applying the profi
 it('all rounds are known before the first key is stored', async () => {
   const state = newState()
   const rounds = await roundsFor({ cluster: hardened, state })
-  expect(rounds.map(({ preparations = [] }) => preparations.flatMap((prepare) => Object.keys(prepare().work)))).toEqual([[], [], ['secrets/rewrite']])
+  expect(rounds.map(({ preparations = [] }) => preparations.flatMap((prepare) => Object.keys(prepare().work)))).toEqual([
+    [],
+    [],
+    ['secrets/rewrite'],
+  ])
   expect(await readEncryption(state.pki)).toBeUndefined()
 })
 

@@ -5,9 +5,11 @@ import { stringify } from 'yaml'
 import { openLab } from '../../src/lab/lab.js'
 import { inNamespace } from '../../src/lab/network.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
+import { journalOf } from '../../src/operate/state/state.js'
 import { findHelm } from '../in-use/helm.js'
 import { objects } from '../steps/support/addons.js'
 import { clusters, machine } from './clusters.js'
+import { previewed } from './previewed.js'
 import type { Ended } from './quorate.js'
 import { labImage, labState, machinesOnly } from './support.js'
 
@@ -27,6 +29,13 @@ const withoutDns = fileWith({ dns: { enabled: false } }, 'without-dns')
 const options = { prefix: inNamespace(lab.paths), env: { PATH: `${dirname(await findHelm())}:${process.env.PATH}` } }
 const run = (...args: string[]): Promise<Ended> => operator.run(args, options)
 const ok = (...args: string[]): Promise<Ended> => operator.ok(args, options)
+/** Also tests that the command does only what its dry run shows. */
+const okAsPreviewed = async (...args: string[]): Promise<Ended> => {
+  const expectAsPreviewed = await previewed(journalOf(name, 'hosts', operator.state), (words) => run(...words), args)
+  const ended = await ok(...args)
+  expectAsPreviewed()
+  return ended
+}
 const kubectl = async (...args: string[]): Promise<string> => (await ok('kubectl', '--file', name, '--', ...args)).out
 const sh = async (host: string, script: string): Promise<string> => (await lab.fleet.machine(host).sh(script)).stdout
 
@@ -81,18 +90,18 @@ it('recover continues with the data of the last member, and leaves the add-ons a
   const lose = 'systemctl stop kubelet; kill -KILL $(pidof etcd); rm -rf /var/lib/etcd/member; systemctl start kubelet'
   await Promise.all(['cp-2', 'cp-3'].map((host) => sh(host, lose)))
   expect((await run('recover', file)).err).toContain(problemCodes['name-not-confirmed'])
-  const { err } = await ok('recover', withoutAddons, '--yes', name)
+  const { err } = await okAsPreviewed('recover', withoutAddons, '--yes', name)
   await expectData()
   expect(err).toMatch(/differ from the files.*Namespace shop.*Release \S+\/till.*quorate apply/s)
 })
 
 it('restore brings back the add-ons that were removed by mistake, and the next apply asks before it deletes them', async () => {
   const backup = JSON.parse((await ok('backup', 'create', name, '--to', operator.cwd, '-o', 'json')).out)
-  await ok('apply', withoutDns, '--accept-loss')
+  await okAsPreviewed('apply', withoutDns, '--accept-loss')
   expect(await living('namespaces')).not.toContain('shop')
   await expect.poll(() => living('secrets,deployments', '--all-namespaces')).not.toContainEqual(expect.stringMatching(/of-chart|coredns/))
 
-  const { err } = await ok('restore', join(operator.cwd, backup.name), '--yes', name)
+  const { err } = await okAsPreviewed('restore', join(operator.cwd, backup.name), '--yes', name)
   await expectData()
   expect(err).toMatch(/differ from the files.*CoreDNS.*Namespace shop.*Release \S+\/till.*quorate apply/s)
 
@@ -106,7 +115,7 @@ it('restore brings back the add-ons that were removed by mistake, and the next a
 })
 
 it('leave returns the hosts as they were', async () => {
-  const { out } = await ok('leave', file, '--yes', name, '-o', 'json')
+  const { out } = await okAsPreviewed('leave', file, '--yes', name, '-o', 'json')
   expect(JSON.parse(out)).toMatchObject({ removed: ['cp-1', 'cp-2', 'cp-3'] })
   expect(await stateOfHosts()).toEqual(before)
 })
