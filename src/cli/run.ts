@@ -1,4 +1,3 @@
-import { DryRun } from '../operate/change/dry-run.js'
 import { printPlan } from './apply-result.js'
 import type { CommandSpec, Given } from './command.js'
 import { type Context, type Sink, sizeOf } from './context.js'
@@ -74,6 +73,7 @@ const runCommand = async (spec: CommandSpec, given: Given, context: Context): Pr
   try {
     return await spec.run(given, context)
   } catch (thrown) {
+    const { DryRun } = await import('../operate/change/dry-run.js')
     if (thrown instanceof DryRun) return printPlan(thrown.plan, given.flags.output, context)
     throw thrown
   }

@@ -16,7 +16,7 @@ export interface Slot {
   /** Additional dependencies on the nodes that run in a cluster in service. */
   needsIfRunning?: string[]
   /** See `Phase`. */
-  follows?: string[]
+  follows?: Need[]
   lane: Lane
   risk: Risk
   awaits: boolean
@@ -93,7 +93,7 @@ export const expand = (cluster: Cluster, stages: readonly Stage[], circumstances
         awaits: phase.awaits,
         ...(needsIfChanging.length > 0 ? { needsIfChanging } : {}),
         ...(needsIfRunning.length > 0 ? { needsIfRunning } : {}),
-        ...(phase.follows ? { follows: phase.follows.flatMap(slotsOf) } : {}),
+        ...(phase.follows ? { follows: phase.follows } : {}),
         ...(phase.rollout ? { rollout: { ...phase.rollout, from: firstOf(phase, phases) } } : {}),
       }
       return machine === undefined ? base : { ...base, machine }

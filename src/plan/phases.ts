@@ -70,7 +70,7 @@ export interface Phase {
    * instead of last (see also `nodesFirst` in rollout.ts).
    */
   needsInDowngrade?: Need[]
-  /** Earlier phases whose work always makes this one necessary, so that a plan shows it as open. */
+  /** Earlier phases after whose work this one is usually necessary, so that a plan shows it as open. */
   follows?: Need[]
   lane: Lane
   risk: Risk
@@ -118,6 +118,10 @@ const entryMachines = (cluster: Cluster): MachineSpec[] => {
 }
 
 const beforeInstall = [same('machines/upload'), same('images/load'), same('nodes/drain'), changing('machines/upload')]
+/** These stop the control plane of a machine, and set its data aside. */
+const afterOtherData = [same('restore/stop'), same('recovery/begin'), same('recovery/leave')]
+/** The objects in a backup cannot be observed before it is restored. */
+const afterRestore = [all('restore/stop')]
 const nodesTitle = 'nodes have their pod subnet, zone and taints'
 const isHosted = (cluster: Cluster): boolean => cluster.hosted !== undefined
 
@@ -193,6 +197,7 @@ export const coreStages = {
         every,
         [same('machines/install'), all('balancer/release')],
         {
+          follows: [same('machines/install')],
           rollout: oneByOne,
         },
       ),
@@ -243,10 +248,12 @@ export const coreStages = {
     title: 'etcd',
     phases: [
       phase('etcd/initialise', 'data directory holds the member list', etcdMachines, [same('machines/configure'), all('restore/stop')], {
+        follows: afterOtherData,
         applies: ownEtcd,
         rollout: oneByOne,
       }),
       phase('etcd/start', 'member runs as a system service', standaloneEtcd, [same('etcd/initialise')], {
+        follows: afterOtherData,
         applies: ownEtcd,
         rollout: oneByOne,
       }),
@@ -273,7 +280,7 @@ export const coreStages = {
         'kubelet runs the static pods',
         controlPlanes,
         [same('machines/configure'), same('etcd/initialise'), all('restore/stop')],
-        { rollout: oneByOne },
+        { rollout: oneByOne, follows: afterOtherData },
       ),
       phase(
         'control-plane/answer',
@@ -325,7 +332,7 @@ export const coreStages = {
     id: 'cluster',
     title: 'Cluster services',
     phases: [
-      phase('cluster/nodes', nodesTitle, 'cluster', [all('control-plane/answer')], { applies: (c) => !isHosted(c) }),
+      phase('cluster/nodes', nodesTitle, 'cluster', [all('control-plane/answer')], { applies: (c) => !isHosted(c), follows: afterRestore }),
       // A hosted scheduler is already running and would place pods at once. Without this phase, all replicas would start on the first node.
       phase('cluster/nodes-first', nodesTitle, 'cluster', [all('control-plane/answer')], { applies: isHosted }),
       phase('cluster/plugin', 'the network plugin is installed as in your manifest', 'cluster', [all('control-plane/answer')], {
@@ -348,10 +355,11 @@ export const coreStages = {
           changing('machines/upload'),
           running('machines/upload'),
         ],
-        { needsInDowngrade: [changing('machines/upload')] },
+        { needsInDowngrade: [changing('machines/upload')], follows: afterRestore },
       ),
       // Nothing else in the cluster depends on this, so it runs while pods start.
       phase('cluster/kubeadm', 'the configuration for kubeadm is stored', 'cluster', [all('cluster/objects')], {
+        follows: afterRestore,
         applies: (c) => !isHosted(c),
       }),
     ],

@@ -106,6 +106,7 @@ const needed: Record<string, readonly string[]> = {
   'doctor --identity': ['--ssh', 'x'],
   'doctor --known-hosts': ['--ssh', 'x'],
   'doctor --jump': ['--ssh', 'x'],
+  'etcd alarms --dry-run': ['--disarm'],
   'init --force': ['--file', 'existing.yaml'],
   'status --interval': ['--watch'],
   'check --interval': ['--watch'],

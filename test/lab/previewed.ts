@@ -20,9 +20,11 @@ export const journalEvents = (journal: string): Event[] =>
 export const previewed = async (journal: string, run: (args: string[]) => Promise<Ended>, args: readonly string[]): Promise<() => void> => {
   const known = journalEvents(journal).length
   const { exit, out, err } = await run([...args, '--dry-run', '-o', 'json'])
-  expect(exit, out.slice(-3000) + err).toBe(0)
+  expect(out, err).toMatch(/^\{/)
   const shown = JSON.parse(out)
-  const open = allSteps(shown.plan ?? shown).flatMap(({ id, state }) => (state === 'done' ? [] : [id]))
+  const plan = shown.plan ?? shown
+  const open = allSteps(plan).flatMap(({ id, state }) => (state === 'done' ? [] : [id]))
+  expect.soft(exit, JSON.stringify([plan.refusals, allSteps(plan).filter(({ problem }) => problem)])).toBe(0)
   return () => {
     const events = journalEvents(journal).slice(known)
     const changed = events.flatMap((event) => (event.type === 'step.done' && event.changed ? [event.step] : []))

@@ -6,6 +6,7 @@ import { commands } from '../../src/cli/table.js'
 import { initText } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import type { Cluster } from '../../src/model/cluster.js'
+import { roundsIn } from '../../src/model/plan.js'
 import { problem } from '../../src/model/problem.js'
 import { targetOf } from '../../src/operate/access/place.js'
 import type { Command } from '../../src/operate/change/command.js'
@@ -17,7 +18,7 @@ import { keepApplied } from '../../src/operate/state/applied.js'
 import { stateOf } from '../../src/operate/state/state.js'
 import { exportAuthorities } from '../../src/pki/authorities.js'
 import { namesOf, planWith } from './baseline.js'
-import { changeOptions, fakeHosts, ownedBy, recordServing, thrownBy } from './fake-hosts.js'
+import { changeOptions, dryRunOf, fakeHosts, ownedBy, recordServing, thrownBy } from './fake-hosts.js'
 import { changeOf, newStateForEachTest, root } from './state-root.js'
 
 newStateForEachTest()
@@ -42,6 +43,7 @@ const authorities = async (): Promise<Record<string, string>> =>
 const backup = async (): Promise<OpenBackup> =>
   ({
     target: targetOf(cluster, 'hosts'),
+    manifest: { files: {}, etcd: { revision: 1 } },
     contents: { texts: { ...(await authorities()), [appliedName]: JSON.stringify(changeOf(cluster)) } },
     discard: async () => {},
   }) as unknown as OpenBackup
@@ -125,6 +127,43 @@ describe('hosts of another cluster', () => {
     // It asks the API for hosted control planes, and the machines for faults that a drill has left.
     expect(hosts.others().filter((request) => !/^dial |^# guest\/faults\/undo\/find\.sh/.test(request))).toEqual([])
     expect(existsSync(stateOf('prod', 'hosts').pki)).toBe(true)
+  })
+})
+
+describe('a dry run', () => {
+  const filesHere = (): [string, string][] =>
+    readdirSync(root, { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map(({ parentPath, name }) => [join(parentPath, name), readFileSync(join(parentPath, name), 'utf8')])
+
+  it('is a flag of every command that changes a cluster', () => {
+    const withFlag = commands.filter(({ flags = [] }) => flags.some((flag) => flag.flags === '--dry-run')).map(({ path }) => path)
+    expect(withFlag).toEqual(expect.arrayContaining([...Object.keys(onThePath), ...withOwnRule, 'down', 'heal']))
+  })
+
+  // A drill has its own list. A recovery first examines copies of the data, for which it takes the lock.
+  const calls = Object.entries({ ...onThePath, drill: [], recover: onThePath.recover.slice(1) })
+    .flatMap(([command, all]) => all.map((call) => ({ command, call })))
+    .concat(
+      { command: 'leave', call: (options) => verbs.leave(file, options) },
+      { command: 'heal', call: (options) => verbs.heal(file, options) },
+    )
+
+  it.each(calls)('of $command takes no lock, and writes nothing here or on the hosts', async ({ call }) => {
+    const hosts = fakeHosts(ownedBy(await recordServing(cluster)))
+    const before = filesHere()
+    // Without an API, some commands cannot tell what they would do.
+    const outcome = await dryRunOf(call({ ...changeOptions(), dryRun: true })).catch((error) => error.problem ?? Promise.reject(error))
+    expect(outcome.steps?.length ?? outcome.code).toBeTruthy()
+    expect(hosts.sent.filter((request) => /^(write|upload) |operator-lock\.sh/.test(request))).toEqual([])
+    expect(filesHere()).toEqual(before)
+  })
+
+  it('of certs rotate-ca shows its three rounds, and how the machines get other certificates', async () => {
+    fakeHosts(ownedBy(await recordServing(cluster)))
+    const plan = await dryRunOf(verbs.rotateAuthorities(file, undefined, undefined, { ...changeOptions(), dryRun: true }))
+    expect(roundsIn(plan).map(({ aim }) => aim.split(':')[0])).toEqual(['phase 1 of 3', 'phase 2 of 3', 'phase 3 of 3'])
+    for (const { steps } of roundsIn(plan)) expect(steps.find(({ id }) => id === 'machines/configure/w-1').state).toBe('todo')
   })
 })
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { addonStage } from '../../src/features/addons/plan.js'
 import { hardeningStage } from '../../src/features/hardening/plan.js'
-import { takeoverStage } from '../../src/features/takeover/plan.js'
+import { backupStage, takeoverStage } from '../../src/features/takeover/plan.js'
 import type { Cluster, MachineSpec, Role } from '../../src/model/cluster.js'
 import { registrationStage } from '../../src/operate/reconcile/deleted-nodes.js'
 import { expand, inOrder } from '../../src/plan/expand.js'
@@ -77,6 +77,7 @@ describe('expand', () => {
     const trees = [
       labStage,
       imagesStage,
+      backupStage,
       addonStage,
       registrationStage,
       hardeningStage(stacked),

@@ -61,7 +61,7 @@ export const stepsOf = async (root: string): Promise<string[]> => {
   return [
     ...phaseIds,
     ...found(/\bmaintenanceStages\(\s*'([\w-]+)'/g).map((id) => `${id}/machine`),
-    ...found(/(?:\bstep(?::| =)(?: \{ id:)?|\bshownStep\(\s*[\w.]*emit,(?:\s*[\w.]+ \?)?)\s*['`]([a-z/-]+)['$]/g),
+    ...found(/(?:\bstep(?::| =)(?: \{\s+id:)?|\bshownStep\(\s*[\w.]*emit,(?:\s*[\w.]+ \?)?)\s*['`]([a-z/-]+)['$]/g),
     ...found(/`(gate\/)\$/g),
   ].map(stepLine)
 }

@@ -1,6 +1,6 @@
 import { plannedOutage } from '../../config/outage/planned.js'
 import type { Cluster } from '../../model/cluster.js'
-import type { Batch, Plan } from '../../model/plan.js'
+import type { Batch, Plan, PlannedStep } from '../../model/plan.js'
 import { ProblemError, problem, problemError } from '../../model/problem.js'
 import { withConsequences } from '../../plan/consequences.js'
 import { type Circumstances, expand, type Slot } from '../../plan/expand.js'
@@ -104,8 +104,8 @@ const prepare = async (session: Session, tree: Tree): Promise<Prepared> => {
   }
 }
 
-/** Returns the missing steps as data, without running them. */
-export const planTree = async (session: Session, tree: Tree): Promise<Plan> => {
+/** Returns the missing steps as data, without running them. `earlier`: steps of another tree that come first. */
+export const planTree = async (session: Session, tree: Tree, earlier: readonly PlannedStep[] = []): Promise<Plan> => {
   const { stages, slots, steps, batches } = await prepare(session, tree)
   const observed = await planSteps(steps)
   const usesFacts = slots.some(({ rollout }) => rollout)
@@ -113,7 +113,7 @@ export const planTree = async (session: Session, tree: Tree): Promise<Plan> => {
     v: 1,
     cluster: session.cluster.name,
     stages: stages.map(({ id, title }) => ({ id, title })),
-    steps: withConsequences(usesFacts ? await withoutGuesses(session, observed) : observed, slots),
+    steps: withConsequences(usesFacts ? await withoutGuesses(session, observed) : observed, slots, earlier),
     batches,
   }
 }

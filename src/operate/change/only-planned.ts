@@ -1,14 +1,14 @@
-import { until } from '../../base/until.js'
+import { type Patience, until } from '../../base/until.js'
 import type { Plan } from '../../model/plan.js'
 import { problem } from '../../model/problem.js'
 import { mayRun } from '../../plan/consequences.js'
 import type { Seen, Step } from '../../steps/step.js'
 
 /** A server that is late for a moment makes a step look open. */
-const patience = { everyMs: 1000, withinMs: 3000 }
+const moment: Patience = { everyMs: 1000, withinMs: 3000 }
 
 /** Blocks the steps that have become necessary, although the plan does not name them: no guard has seen them. Waiting needs no permission. */
-export const onlyPlanned = (steps: readonly Step[], plan: Pick<Plan, 'steps'>): Step[] => {
+export const onlyPlanned = (steps: readonly Step[], plan: Pick<Plan, 'steps'>, patience = moment): Step[] => {
   const named = new Set(plan.steps.filter(mayRun).map(({ id }) => id))
   const observe = (step: Step): Promise<Seen> => {
     let reason = ''

@@ -21,7 +21,7 @@ import { change } from '../change/path.js'
 import type { ApplyOptions, ChangeOptions } from '../options.js'
 import { applying } from '../reconcile/applying.js'
 import { requirePossible } from '../reconcile/possible.js'
-import type { Scope } from '../reconcile/round.js'
+import type { Preparation, Scope } from '../reconcile/round.js'
 import type { ApplyResult } from '../reconcile/run-round.js'
 import { recordRestore } from '../reconcile/unfinished-restore.js'
 import type { StateDir } from '../state/state.js'
@@ -177,9 +177,11 @@ export const recover = async (
   const dataLost = etcdMachines(target.cluster).flatMap(({ name }) => (name === best?.machine ? [] : [name]))
   // The machines of a lab are started again.
   const absent = target.lab ? [] : remains.silent
-  if (!best) throw problemError('etcd-data-gone', { cluster: remains.cluster, reason: 'no copy was found' })
-  const repair = [() => recoveryOf(target.state, best.machine, remains.silent)]
-  const scope: Scope = { repair, dataLost, absent, addons: 'none', inFile: target.cluster }
+  const recovery: Preparation = () => {
+    if (!best) throw problemError('etcd-data-gone', { cluster: remains.cluster, reason: 'no copy was found' })
+    return recoveryOf(target.state, best.machine, remains.silent)
+  }
+  const scope: Scope = { repair: [recovery], dataLost, absent, addons: 'none', inFile: target.cluster }
   const command = applying('recover', { file, confirmation: { typed: confirmed } }, scope)
   const run: typeof command.run = async (context, plan) => {
     const result = await command.run(context, plan)

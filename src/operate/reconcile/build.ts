@@ -7,7 +7,7 @@ import { endTakeover, withAdopted } from '../../features/takeover/operate/tree.j
 import type { Lab } from '../../lab/lab.js'
 import type { CheckResult } from '../../model/check.js'
 import { type Cluster, withoutMachines } from '../../model/cluster.js'
-import type { Plan } from '../../model/plan.js'
+import type { Plan, PlannedStep } from '../../model/plan.js'
 import { userEndpointUrl } from '../../render/endpoint.js'
 import type { RunOutcome } from '../../run/runner.js'
 import type { StepWork } from '../../steps/step.js'
@@ -44,13 +44,22 @@ const membersAfter = (running: Cluster, wanted: Cluster, former: Former | undefi
   }
 }
 
-/** Returns the missing steps without running them. `running`: the cluster after an earlier round. `before`: the checks of the baseline. */
+/** What a plan assumes. */
+export interface Assumed {
+  /** The cluster after an earlier round. */
+  running?: Cluster | undefined
+  /** The checks of the baseline. */
+  before?: readonly CheckResult[]
+  /** The steps that prepare the round. */
+  prepared?: readonly PlannedStep[]
+}
+
+/** Returns the missing steps without running them. */
 export const planCluster = async (
   opened: Session,
   lab: Lab | undefined,
   options: BuildOptions = {},
-  running?: Cluster,
-  before: readonly CheckResult[] = [],
+  { running, before = [], prepared }: Assumed = {},
 ): Promise<Plan> => {
   const session = await withAdopted(opened)
   const image = (): never => {
@@ -59,7 +68,7 @@ export const planCluster = async (
   await requirePossible(session, options.restore, running)
   const tree = await applyTree(session, lab && { lab, image }, { changed: () => false, hold: () => {}, before }, options)
   const assumed = running && membersAfter(running, session.cluster, options.former)
-  return planTree(session, { ...tree, work: { ...tree.work, ...assumed } })
+  return planTree(session, { ...tree, work: { ...tree.work, ...assumed } }, prepared)
 }
 
 interface Accepted {

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
-import type { Cluster } from '../../model/cluster.js'
-import type { Plan } from '../../model/plan.js'
+import type { Plan, PlannedStep } from '../../model/plan.js'
+import { authoritiesExist } from '../../pki/authorities.js'
 import { asConditional } from '../../plan/consequences.js'
 import type { Session } from '../access/session.js'
 import { withSession } from '../access/target.js'
@@ -42,6 +42,8 @@ export const planRounds = (context: Context<PlanOptions>, scope: Scope): Promise
   })
 
 const editDraft = async (draft: Draft, edits: readonly KeyEdit[]): Promise<void> => {
+  // Without keys here, there is nothing to compare with the machines.
+  if (edits.length === 0 || !(await authoritiesExist(draft.state.pki))) return
   for (const edit of edits) await draft.edit(({ pki }) => edit(pki, () => {}))
 }
 
@@ -53,8 +55,7 @@ const planRound = async (
   isLast: boolean,
 ): Promise<Forecast> => {
   const { cluster, aim, getsKeys } = given
-  // Without a cluster there is nothing to compare keys with, and a plan creates no state directory.
-  if (baseline.served) await editDraft(draft, given.keyEdits ?? [])
+  await editDraft(draft, given.keyEdits ?? [])
   const round = earlier ? given : await withUnfinishedRestore(target, given, () => hasQuorum(target, options), { isPlan: true })
   const own = targetOfRound(target, round)
   const observed = { ...own, state: draft.state, fleet: failingFast(own.fleet, baseline) }
@@ -68,20 +69,19 @@ const planRound = async (
     renewsInMemory: true,
   }
 
-  const observe = async (session: Session, running?: Cluster): Promise<Plan> =>
-    planCluster(session, own.lab, round, running, baseline.checks)
-  const planPhases = async (session: Session): Promise<Plan> => {
-    if (!earlier) return observe(session)
+  const planPhases = async (session: Session, prepared: readonly PlannedStep[]): Promise<Plan> => {
+    const observe = (): Promise<Plan> =>
+      planCluster(session, own.lab, round, { running: earlier?.cluster, before: baseline.checks, prepared })
+    if (!earlier) return observe()
     if (getsKeys && isDeepStrictEqual(cluster, earlier.cluster)) return withOtherKeys(earlier.phases, getsKeys)
     const changed = await assume(session, earlier.files)
-    return remaining(await observe(session, earlier.cluster), earlier.done, changed)
+    return remaining(await observe(), earlier.done, changed)
   }
 
   return withSession(observed, known, async (session) => {
     const preparation = await planTree(session, preparationTree(session, round, noBundle))
-    const phases = await planPhases(session)
-    const isBehind = earlier !== undefined || preparation.steps.length > 0
-    const steps = [...preparation.steps, ...(isBehind ? asConditional(phases.steps) : phases.steps)]
+    const phases = await planPhases(session, preparation.steps)
+    const steps = [...preparation.steps, ...(earlier ? asConditional(phases.steps) : phases.steps)]
     return {
       plan: { ...phases, stages: [...preparation.stages, ...phases.stages], steps, ...(aim ? { aim } : {}) },
       phases,

@@ -1,0 +1,94 @@
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { initText } from '../../src/config/init.js'
+import { loadCluster } from '../../src/config/load.js'
+import { problemCodes } from '../../src/model/problem-codes.js'
+import { planTree, runTree } from '../../src/operate/change/engine.js'
+import { onlyPlanned } from '../../src/operate/change/only-planned.js'
+import { mayRun, withConsequences } from '../../src/plan/consequences.js'
+import { planSteps, runSteps } from '../../src/run/runner.js'
+import { fakeWorld } from './fake-world.js'
+
+/** Steps that each need some earlier ones. One that runs can make later ones necessary, and so can somebody else after the plan. */
+const graphs = fc.array(
+  fc.record({ needs: fc.array(fc.nat(), { maxLength: 2 }), isOpen: fc.boolean(), opens: fc.nat(), drifts: fc.integer({ min: 0, max: 5 }) }),
+  { minLength: 1, maxLength: 12, size: 'max' },
+)
+
+const performedAfter = async (graph) => {
+  const open = new Set(graph.flatMap(({ isOpen }, i) => (isOpen ? [i] : [])))
+  const performed = []
+  const steps = graph.map(({ needs, opens }, i) => ({
+    id: `step/${i}`,
+    needs: i === 0 ? [] : needs.map((need) => `step/${need % i}`),
+    lane: 'any',
+    observe: async () => (open.has(i) ? { state: 'todo', reason: 'open' } : { state: 'done' }),
+    run: async () => {
+      performed.push(`step/${i}`)
+      open.add(i + 1 + (opens % 3))
+    },
+  }))
+  const plan = { steps: withConsequences(await planSteps(steps), []) }
+  for (const [i, { drifts }] of graph.entries()) if (drifts === 0) open.add(i)
+  const { results } = await runSteps(onlyPlanned(steps, plan, { everyMs: 1, withinMs: 0 }), { emit: () => {}, nowMs: () => 0 })
+  return { named: plan.steps.filter(mayRun).map(({ id }) => id), performed, results }
+}
+
+it('no run performs a step that its plan does not name, whatever has changed since, and it says which it has left out', async () => {
+  let blocked = 0
+  const property = fc.asyncProperty(graphs, async (graph) => {
+    const { named, performed, results } = await performedAfter(graph)
+    expect(named).toEqual(expect.arrayContaining(performed))
+    for (const { step, problem } of results.filter(({ outcome }) => outcome === 'blocked')) {
+      blocked++
+      expect([named.includes(step), problem.code, problem.data.step]).toEqual([false, problemCodes['plan-outdated'], step])
+    }
+  })
+  await fc.assert(property, { numRuns: 300 })
+  expect(blocked).toBeGreaterThan(0)
+})
+
+it('a step that looks open only for a moment is not blocked', async () => {
+  const answers = [{ state: 'todo', reason: 'the API responds too slowly' }, { state: 'done' }]
+  const [step] = onlyPlanned([{ id: 'a', observe: async () => answers.shift() }], { steps: [] }, { everyMs: 1, withinMs: 60_000 })
+  expect(await step.observe()).toEqual({ state: 'done' })
+})
+
+it('a plan shows a step as open if it always follows an open one, and as conditional if it only waits for one', () => {
+  const step = (id, state, ...needs) => ({ id, title: `title of ${id}`, state, needs })
+  const steps = [step('drain', 'todo'), step('start', 'done', 'drain'), step('uncordon', 'done', 'start'), step('other', 'done')]
+  expect(withConsequences(steps, [{ id: 'uncordon', follows: [{ phase: 'drain', of: 'all' }] }])).toEqual([
+    steps[0],
+    { ...steps[1], conditional: true },
+    { ...steps[2], state: 'todo', reason: 'after: title of drain' },
+    steps[3],
+  ])
+})
+
+it('the plan of the real phases names every step that repairs damaged machines', async () => {
+  const { cluster } = loadCluster(initText({ name: 'fake', controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }), 'fake.yaml')
+  const world = fakeWorld(cluster)
+  const damages = fc.array(fc.record({ machine: fc.constantFrom(...cluster.machines), file: fc.nat() }), { minLength: 1, maxLength: 4 })
+  let repairs = 0
+  try {
+    await runTree(await world.session(), world.tree)
+    const property = fc.asyncProperty(damages, async (lost) => {
+      const { fleet } = await world.session(true)
+      for (const { machine, file } of lost) {
+        const { files } = fleet.machine(machine.name)
+        // Lost data of etcd is no case for a repair.
+        const paths = [...files.keys()].filter((path) => !path.includes('etcd-member'))
+        files.delete(paths[file % paths.length])
+      }
+      const plan = await planTree(await world.session(true), world.tree)
+      const { results } = await runTree(await world.session(), world.tree)
+      const performed = results.flatMap(({ step, outcome }) => (outcome === 'changed' ? [step] : []))
+      repairs += performed.length
+      expect(plan.steps.filter(mayRun).map(({ id }) => id)).toEqual(expect.arrayContaining(performed))
+    })
+    await fc.assert(property, { numRuns: 10 })
+    expect(repairs).toBeGreaterThan(0)
+  } finally {
+    world.remove()
+  }
+})
