@@ -8,6 +8,7 @@ import { drainedStamp } from './drain.js'
 import { recordPath } from './edits/last-written.js'
 import { etcdLog, memberStamp } from './etcd.js'
 import { formerFiles } from './former-files.js'
+import { trialPaths } from './node-trial/record.js'
 import { agePath, entryPrograms, installingMark } from './packaged-programs.js'
 import { pendingPath } from './pending.js'
 import { uploadStamp } from './programs.js'
@@ -29,6 +30,7 @@ export const questionsAbout = (files: readonly string[]): MachineQuestions => ({
     drainedStamp,
     adoptedStamp,
     pendingPath,
+    ...Object.values(trialPaths),
     ...metricsPaths.filter((path) => !files.includes(path)),
   ],
   folders: pullFolders,

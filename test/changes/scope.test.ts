@@ -3,8 +3,10 @@ import { dirname, join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { pauseImage } from '../../src/render/containerd.js'
+import { pendingPath } from '../../src/steps/pending.js'
 import { findHelm } from '../in-use/helm.js'
 import { clusters, machine } from '../lab/clusters.js'
+import { quorate } from '../lab/quorate.js'
 
 const name = 't-scope'
 const lab = clusters(name)
@@ -13,7 +15,7 @@ const run = (...args) => lab.run(args, { env })
 const ok = (...args) => lab.ok(args, { env })
 
 const [plane, worker] = [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']), machine('w-1', 31, ['worker'])]
-const addons = { localStorage: true, manifests: ['shop.yaml'], charts: [{ name: 'till', path: 'till' }] }
+const addons = { manifests: ['shop.yaml'], charts: [{ name: 'till', path: 'till' }] }
 const file = (more = {}) => lab.file(name, { machines: [plane, worker], security: { profile: 'hardened' }, addons, ...more })
 const path = file()
 const get = async (...args) => (await lab.kubectl(path, 'get', ...args)).out
@@ -34,10 +36,10 @@ const writeAddons = (manifest, template) => {
   writeFileSync(join(lab.cwd, 'till/templates/till.yaml'), template)
 }
 
-/** Changes if a Deployment is created, changed or deleted, or if a container of the applications restarts. */
+/** Changes if a Deployment of the applications is created, changed or deleted, or if one of their containers restarts. */
 const applications = () =>
   Promise.all([
-    get('deployments', '-A', '-o', 'jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} {.metadata.generation}, {end}'),
+    get('deployments', '-o', 'jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} {.metadata.generation}, {end}'),
     get('pods', '-o', 'jsonpath={.items[*].status.containerStatuses[*].containerID}'),
   ])
 let before = []
@@ -52,22 +54,34 @@ beforeAll(async () => {
 })
 
 describe('a setting with which the kubelet runs', () => {
-  it.each([
-    ['no pod starts', { kubelet: { config: { resolvConf: '/absent' } } }, /cp-1.*\/absent\s+is\s+missing/s],
-    [
-      'new pods resolve no names',
-      { machines: [plane, { ...worker, kubelet: { config: { clusterDNS: ['127.0.0.1'] } } }] },
-      /w-1.*new\s+pod\s+does\s+not\s+reach/s,
-    ],
-  ])('is taken back on the first node if %s', async (_, settings, cause) => {
-    const configurations = () => Promise.all(['cp-1', 'w-1'].map(kubeletOf))
-    const working = await configurations()
-    const { exit, err } = await run('up', file(settings))
+  const configurations = () => Promise.all(['cp-1', 'w-1'].map(kubeletOf))
+  const expectTakenBack = async (working, cause) => {
+    const { exit, err } = await run('up', path)
     expect([exit, err]).toEqual([1, expect.stringMatching(cause)])
     expect(err).toMatch(/runs\s+again\s+with\s+the\s+previous/)
     expect(await configurations()).toEqual(working)
     await ok('check', file())
     expect(await applications()).toEqual(before)
+  }
+
+  it('is taken back on the first node if no pod starts', async () => {
+    const working = await configurations()
+    file({ kubelet: { config: { resolvConf: '/absent' } } })
+    await expectTakenBack(working, /cp-1.*\/absent\s+is\s+missing/s)
+  })
+
+  it('is taken back if new pods resolve no names, also by the run after a killed one', async () => {
+    const working = await configurations()
+    file({ machines: [plane, { ...worker, kubelet: { config: { clusterDNS: ['127.0.0.9'] } } }] })
+    const { pid, ended } = quorate(['up', path], { state: lab.state, cwd: lab.cwd, env })
+    // Then the machine has nothing left to do, and only the verdict is missing.
+    const isChanged = `grep -q 127.0.0.9 /var/lib/kubelet/config.yaml && [ ! -e ${pendingPath} ]`
+    const changed = lab.ssh(path, 'w-1', `timeout 600 sh -c 'until ${isChanged}; do sleep 0.5; done'`)
+    const early = await Promise.race([ended, changed.then(() => undefined)])
+    expect(early, 'up has ended before it was killed').toBeUndefined()
+    process.kill(pid, 'SIGKILL')
+    await ended
+    await expectTakenBack(working, /w-1.*new\s+pod\s+does\s+not\s+reach/s)
   })
 
   it('is forgotten with the corrected file', async () => {
@@ -80,7 +94,7 @@ describe('a setting with which the kubelet runs', () => {
 describe('with unfinished edits in all files', () => {
   beforeAll(() => {
     writeAddons(deployment('draft'), deployment('till', 'localhost/absent'))
-    file({ kubelet: { config: { maxPods: 77 } }, addons: { ...addons, localStorage: false } })
+    file({ kubelet: { config: { maxPods: 77 } } })
   })
 
   it.each(['certs renew', 'secrets rotate-key'])('%s applies none of them, and says so', async (command) => {

@@ -1,53 +1,160 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { fakeFleet } from '../../src/machine/fake.js'
+import { problemCodes } from '../../src/model/problem-codes.js'
+import { testPodRefusal } from '../../src/observe/restrictions.js'
+import { probeNamespace } from '../../src/render/probe.js'
+import { kubeletConfigPath } from '../../src/render/worker-kubelet.js'
 import { applicationsOn, harmedApplications } from '../../src/steps/node-trial/applications.js'
+import { trialPaths } from '../../src/steps/node-trial/record.js'
+import { onTrial, withoutTrial } from '../../src/steps/node-trial/trial.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
+import { demo } from '../demo.js'
+import { contextOn, failureOf } from './support/addons.js'
 
 const [etcdPath, serverPath] = [etcdBinary(), apiServerBinary()]
 
-describe.skipIf(!etcdPath || !serverPath)('an application that has lost its pod on a changed node', () => {
+describe.skipIf(!etcdPath || !serverPath)('with a real API server', () => {
   let etcd: EtcdCluster
   let server: ApiServer
   beforeAll(async () => {
     etcd = await EtcdCluster.start(etcdPath, 1)
     server = await ApiServer.start(serverPath, etcd)
-    await server.client.apply({ apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default', namespace: 'default' } })
+    await server.client.create({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: probeNamespace } })
+    for (const namespace of ['default', probeNamespace])
+      await server.client.apply({ apiVersion: 'v1', kind: 'ServiceAccount', metadata: { name: 'default', namespace } })
   })
   afterAll(async () => {
     await server?.stop()
     await etcd?.stop()
   })
 
-  const setReady = (path, readyReplicas) => server.client.patch(`${path}/status`, { status: { replicas: 2, readyReplicas } })
-  const excuses = {
-    replaced: (path) => setReady(path, 2),
-    scaled: (path) => server.client.patch(path, { spec: { replicas: 1 } }),
-    changed: (path) => server.client.patch(path, { spec: { template: { metadata: { labels: { version: '2' } } } } }),
-    deleted: (path) => server.client.delete(path),
-  }
+  describe('an application that has lost its pod on a changed node', () => {
+    /** A StatefulSet with a ready pod on the node of its name, and one on another node. Its status never follows them. */
+    const serving = async (name, status = {}) => {
+      const { client } = server
+      const type = { apiVersion: 'apps/v1', kind: 'StatefulSet' }
+      const [labels, containers] = [{ name }, [{ name, image: 'none' }]]
+      const spec = { replicas: 2, selector: { matchLabels: labels }, template: { metadata: { labels }, spec: { containers } } }
+      const owner = await client.create({ ...type, metadata: { name, namespace: 'default' }, spec })
+      const path = await client.pathOf(owner)
+      await client.patch(`${path}/status`, {
+        status: { observedGeneration: 1, replicas: 2, readyReplicas: 2, updatedReplicas: 2, ...status },
+      })
+      const ownerReferences = [{ ...type, name, uid: owner.metadata.uid, controller: true }]
+      const startOn = async (nodeName) => {
+        const metadata = { generateName: `${name}-`, namespace: 'default', labels, ownerReferences }
+        const pod = await client.pathOf(await client.create({ apiVersion: 'v1', kind: 'Pod', metadata, spec: { nodeName, containers } }))
+        await client.patch(`${pod}/status`, { status: { conditions: [{ type: 'Ready', status: 'True' }] } })
+        return pod
+      }
+      return { path, startOn, here: await startOn(name), elsewhere: await startOn('other') }
+    }
+    const excuses = {
+      replaced: ({ startOn }) => startOn('other'),
+      scaled: ({ path }) => server.client.patch(path, { spec: { replicas: 1 } }),
+      changed: ({ path }) => server.client.patch(path, { spec: { template: { metadata: { labels: { version: '2' } } } } }),
+      deleted: ({ path }) => server.client.delete(path),
+    }
 
-  it.each(Object.entries(excuses))('is harmed until it is %s', async (name, excuse) => {
-    const { client } = server
-    const type = { apiVersion: 'apps/v1', kind: 'StatefulSet' }
-    const metadata = { name, namespace: 'default' }
-    const spec = { nodeName: name, containers: [{ name, image: 'none' }] }
-    const template = { metadata: { labels: { name } }, spec }
-    const owner = await client.create({ ...type, metadata, spec: { replicas: 2, selector: { matchLabels: { name } }, template } })
-    const ownerReferences = [{ ...type, name, uid: owner.metadata.uid, controller: true }]
-    const pod = await client.pathOf(
-      await client.create({ apiVersion: 'v1', kind: 'Pod', metadata: { ...metadata, ownerReferences }, spec }),
-    )
-    const path = await client.pathOf(owner)
-    await client.patch(`${pod}/status`, { status: { conditions: [{ type: 'Ready', status: 'True' }] } })
-    await setReady(path, 2)
-    const before = await applicationsOn(client, name)
+    it.each(Object.entries(excuses))('is harmed until it is %s', async (name, excuse) => {
+      const { client } = server
+      const application = await serving(name)
+      const before = await applicationsOn(client, name)
 
-    // So far, only a pod on another node has failed.
-    await setReady(path, 1)
-    expect(await harmedApplications(client, name, before)).toEqual([])
-    await client.delete(pod, { graceMs: 0 })
-    expect(await harmedApplications(client, name, before)).toEqual([`StatefulSet default/${name} has 1 of 2 pods ready`])
-    await excuse(path)
-    expect(await harmedApplications(client, name, before)).toEqual([])
+      await client.delete(application.elsewhere, { graceMs: 0 })
+      expect(await harmedApplications(client, name, before)).toEqual([])
+      await application.startOn('other')
+      await client.delete(application.here, { graceMs: 0 })
+      expect(await harmedApplications(client, name, before)).toEqual([`StatefulSet default/${name} has 1 of 2 pods ready`])
+      await excuse(application)
+      expect(await harmedApplications(client, name, before)).toEqual([])
+    })
+
+    it('does not count if it was rolling out', async () => {
+      await serving('rolling', { updatedReplicas: 1 })
+      expect(await applicationsOn(server.client, 'rolling')).toEqual([])
+    })
+  })
+
+  describe('a new configuration of a node on which a quota allows no test pod', () => {
+    const path = trialPaths['machines/configure']
+    beforeAll(async () => {
+      const [metadata, hard] = [{ name: 'none', namespace: probeNamespace }, { pods: '0' }]
+      const quota = await server.client.create({ apiVersion: 'v1', kind: 'ResourceQuota', metadata, spec: { hard } })
+      await server.client.patch(`${await server.client.pathOf(quota)}/status`, { status: { hard, used: hard } })
+      await vi.waitUntil(() => testPodRefusal(server.client, demo, {}), { timeout: 30_000 })
+    })
+
+    /** A machine that would not survive a reboot with the configuration `bad`, and whose haproxy would not in any case. */
+    const machineWith = async (content) => {
+      const fleet = fakeFleet(demo.machines, (script, { files, scripts }) => {
+        if (script.startsWith('rm -f ')) files.delete(script.slice('rm -f '.length))
+        const missing = String(files.get(kubeletConfigPath).content) === 'bad' ? 'boot /absent is missing\n' : ''
+        return { stdout: `boot haproxy rejects its configuration: [ALERT] (${scripts.length})\n${missing}end\n` }
+      })
+      const machine = fleet.machine('w-1')
+      await machine.write([{ path: kubeletConfigPath, content }])
+      const notes = []
+      const ctx = contextOn(server, undefined, {
+        fleet,
+        facts: async () => ({ files: machine.digests(), units: { 'kubelet.service': 'active' } }),
+        desired: async () => [],
+        forget: () => {},
+        emit: ({ text }) => notes.push(text),
+      })
+      const configuration = () => machine.read(kubeletConfigPath)
+      const writing = (wanted, afterwards = () => {}) => ({
+        observe: async () =>
+          (await configuration()) === wanted
+            ? { state: 'done' }
+            : { state: 'todo', reason: 'differs', differences: [{ of: kubeletConfigPath, action: 'update', lines: [`+${wanted}`] }] },
+        run: () => machine.write([{ path: kubeletConfigPath, content: wanted }]).then(afterwards),
+      })
+      const interrupted = (wanted) => {
+        const work = writing(wanted, () => Promise.reject(new Error('connection lost')))
+        return expect(onTrial(work, path).run(ctx, 'w-1')).rejects.toThrow('connection lost')
+      }
+      return {
+        notes,
+        configuration,
+        interrupted,
+        observe: (wanted) => onTrial(writing(wanted), path).observe(ctx, 'w-1'),
+        run: (wanted, wrap = onTrial) => wrap(writing(wanted), path).run(ctx, 'w-1'),
+      }
+    }
+
+    it.each(['good', 'bad'])('stays if the node is no worse than with a %s one, and names what is not tested', async (previous) => {
+      const { run, observe, notes } = await machineWith(previous)
+      await run('better')
+      expect(await observe('better')).toEqual({ state: 'done' })
+      expect(notes).toEqual([expect.stringMatching(/new pods is not tested.*exceeded quota/)])
+    })
+
+    it('is judged and taken back by the run after an interrupted one', async () => {
+      const { run, observe, interrupted, configuration } = await machineWith('good')
+      await interrupted('bad')
+      expect(await observe('bad')).toMatchObject({ state: 'todo', interrupts: ['kubelet'] })
+      expect(await failureOf(run('bad'))).toMatchObject({
+        code: problemCodes['configuration-taken-back'],
+        data: { reason: '/absent is missing' },
+      })
+      expect([await configuration(), await observe('good')]).toEqual(['good', { state: 'done' }])
+    })
+
+    it('goes back to the last one that was judged, after several that were not', async () => {
+      const { run, interrupted, configuration } = await machineWith('good')
+      await interrupted('unknown')
+      await failureOf(run('bad'))
+      expect(await configuration()).toBe('good')
+    })
+
+    it('never goes back to one from before an upgrade', async () => {
+      const { run, interrupted, configuration } = await machineWith('good')
+      await interrupted('unknown')
+      await run('upgraded', withoutTrial)
+      await failureOf(run('bad'))
+      expect(await configuration()).toBe('upgraded')
+    })
   })
 })

@@ -1,17 +1,20 @@
 import { reasonOf } from '../../base/reason.js'
+import { ApiError } from '../../client/kubernetes-error.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import { askApiServer } from '../../drain/access.js'
 import { isFinished, type Pod } from '../../drain/pods.js'
+import { lastEvent } from '../../features/addons/observe.js'
 import { podFactsOf } from '../../observe/objects.js'
 import { askProbes } from '../../observe/probes.js'
+import { isByPolicy } from '../../observe/restrictions.js'
 import { probeNamespace, probePodSpec } from '../../render/probe.js'
 import type { StepContext } from '../context.js'
 
 /** What does not work, in words, by a key that stays the same from one look to the next. */
 export type Failures = ReadonlyMap<string, string>
 
-/** The key of the failure without which nothing else about a pod is known. */
-export const podStart = 'start of a pod'
+/** The keys of the failures after which nothing else about a pod is known. Other keys are the targets that it does not reach. */
+export const podFailures = { refused: 'refused', noRoom: 'no room', notStarted: 'not started' } as const
 
 /** It fits on any node. If quorate is killed, it ends by itself, and then keeps no node from being drained. */
 const podFor = ({ cluster }: StepContext, machine: string): KubernetesObject => {
@@ -44,23 +47,26 @@ export const newPod = (ctx: StepContext, machine: string): NewPod => {
   let isStarted = false
 
   const look = (): Promise<Failures> =>
-    askApiServer(ctx, async (client) => {
+    askApiServer(ctx, async (client): Promise<Failures> => {
       if (!isStarted) await client.delete(path, { graceMs: 0 })
       const pod = (await client.find<Pod>(path)) ?? ((await client.create(wanted)) as Pod)
       isStarted = true
 
       const { reason, message } = (pod.status ?? {}) as { reason?: string; message?: string }
-      // A node may be full on purpose.
-      if (reason === 'OutOfpods') return new Map<string, string>()
       const facts = podFactsOf(pod)
       if (isFinished(pod)) isStarted = false
-      if (!facts.ready || !facts.ip) return new Map([[podStart, `a new pod does not start: ${message ?? facts.reason ?? facts.phase}`]])
+      if (!facts.ready || !facts.ip) {
+        const event = await lastEvent(client, pod, 'FailedCreatePodSandBox')
+        const key = reason === 'OutOfpods' ? podFailures.noRoom : podFailures.notStarted
+        return new Map([[key, `a new pod does not start: ${message ?? event ?? facts.reason ?? facts.phase}`]])
+      }
 
       const failed = (await askProbes(client, ctx.cluster, { deadlineMs: 8000 }, facts)).filter(({ ok }) => !ok)
       return new Map(failed.map(({ target, detail }) => [target, `a new pod does not reach ${target}: ${detail}`]))
     }).catch((error: unknown) => {
       ctx.signal?.throwIfAborted()
-      return new Map([[podStart, `a new pod cannot be created: ${reasonOf(error)}`]])
+      const key = error instanceof ApiError && isByPolicy(error) ? podFailures.refused : podFailures.notStarted
+      return new Map([[key, `a new pod cannot be created: ${reasonOf(error)}`]])
     })
 
   const remove = async (): Promise<void> => {
