@@ -2,14 +2,16 @@ import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { findBinaries } from '../../src/bundle/ready.js'
 import { defaults } from '../../src/config/defaults.js'
 import { findRelease } from '../../src/features/addons/client.js'
 import { unreadyAddons } from '../../src/features/addons/observe.js'
 import { reconcileCharts } from '../../src/features/addons/steps/charts.js'
 import { reconcileBuiltIn, reconcileManifests } from '../../src/features/addons/steps/sets.js'
+import { withSwitchedOff } from '../../src/features/addons/steps/switched-off.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
+import { declareObjects } from '../../src/steps/cluster.js'
 import { ApiServer } from '../client/support/api-server.js'
 import { EtcdCluster } from '../client/support/etcd-cluster.js'
 import { demo } from '../demo.js'
@@ -197,6 +199,47 @@ describe('an object that moves', () => {
   })
 })
 
+describe('a component that is switched off', () => {
+  const step = withSwitchedOff(declareObjects)
+  const on = { ...demo, loadBalancer: { addressPool: ['10.99.0.200-10.99.0.209'] } }
+  const withoutDns = { ...on, dns: { ...on.dns, enabled: false } }
+  const within = (cluster, addons, more = {}) => ({ cluster: { ...cluster, addons: { timeoutSeconds, ...addons } }, ...more })
+  const run = (work, cluster, addons, more) => work.run(ctx({}, within(cluster, addons, more)), '')
+  const named = (object, name, namespace) => ({ ...object, metadata: { name, namespace } })
+  const coredns = named(deployment, 'coredns', 'kube-system')
+  beforeEach(() => run(step, on))
+
+  it('needs permission for data that would go with it', async () => {
+    const [off, controller] = [{ ...on, loadBalancer: undefined }, named(deployment, 'controller', 'metallb-system')]
+    const ownerReferences = [{ apiVersion: 'apps/v1', kind: 'Deployment', name: 'controller', uid: await uidOf(controller) }]
+    await server.client.create({ ...widget('state'), metadata: { name: 'state', namespace: 'metallb-system', ownerReferences } })
+    expect((await step.observe(ctx({}, within(off)), '')).losses).toMatchObject([{ application: 'Deployment metallb-system/controller' }])
+    expect((await failureOf(run(step, off))).data.what).toBe('everything that it owns, such as Widget state')
+    expect(await uidOf(controller)).toBeDefined()
+  })
+
+  it('waits until the API accepts its replacement', async () => {
+    const failure = await failureOf(run(step, withoutDns, manifest(web({ replicas: -1 })), { acceptLoss: true }))
+    expect([failure.data.reason, await uidOf(coredns)]).toEqual([expect.stringContaining('greater than or equal to 0'), expect.any(String)])
+  })
+
+  const service = { apiVersion: 'v1', kind: 'Service', metadata: { name: 'kube-dns', namespace: 'kube-system' } }
+  const replacement = { ...service, spec: { selector: { app: 'own' }, ports: [{ name: 'dns', port: 53, protocol: 'UDP' }] } }
+  it.each([
+    ['a manifest', () => manifest(replacement), [step, reconcileManifests]],
+    ['a chart', () => chart('dns', [replacement]), [step, reconcileCharts]],
+    ['a chart that comes first', () => chart('dns', [replacement]), [reconcileCharts, step]],
+  ])('hands an object over to %s', async (_, place, order) => {
+    const [uid, addons] = [await uidOf(service), place()]
+    for (const work of order) await run(work, withoutDns, addons, { acceptLoss: true })
+    expect([await uidOf(service), await uidOf(coredns)]).toEqual([uid, undefined])
+    expect((await find(service)).spec.selector).toEqual({ app: 'own' })
+    for (const work of order) expect((await work.observe(ctx({}, within(withoutDns, addons)), '')).state).toBe('done')
+    for (const work of order) await run(work, withoutDns, {}, { acceptLoss: true })
+    expect(await uidOf(service)).toBeUndefined()
+  })
+})
+
 describe('a Job of a manifest', () => {
   const job = (name, image = 'one') => ({
     apiVersion: 'batch/v1',
@@ -261,20 +304,30 @@ describe('a workload', () => {
     expect(await check()).toEqual(['Deployment web: missing', 'ConfigMap default/checked: missing'])
   })
 
-  it.each(['DaemonSet', 'StatefulSet', 'Deployment'])('whose pods a policy refuses fails at once, with the cause: %s', async (kind) => {
-    const name = kind.toLowerCase()
+  const awaited = (object) => ({ charts: chart(object.metadata.name, [object]).charts.map((entry) => ({ ...entry, wait: true })) })
+  it.each([
+    ['DaemonSet', 'manifest', manifest],
+    ['StatefulSet', 'manifest', manifest],
+    ['Deployment', 'manifest', manifest],
+    ['DaemonSet', 'chart', awaited],
+    ['Deployment', 'chart', awaited],
+  ])('whose pods a policy refuses fails at once, with the cause: %s of a %s', async (kind, source, place) => {
+    const name = `${kind.toLowerCase()}-${source}`
     const enforce = (level) =>
       server.client.apply({ ...namespace(name), metadata: { name, labels: { 'pod-security.kubernetes.io/enforce': level } } })
     await enforce('restricted')
     await vi.waitFor(() => server.client.get(`/api/v1/namespaces/${name}/serviceaccounts/default`), patiently)
     const node = await server.client.apply({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'node' } })
     await edit(node, { spec: { taints: null } })
-    const addons = manifest({ ...deployment, kind, metadata: { name, namespace: name } })
+    const addons = place({ ...deployment, kind, metadata: { name, namespace: name } })
     const { data } = await failureOf(apply(addons))
     expect(data.reasons).toContain('violates PodSecurity')
     expect(data.seconds).toBeLessThan(timeoutSeconds)
+    expect((await revisions(name)).map(({ status }) => status)).toEqual(source === 'chart' ? ['failed'] : [])
+    // Now only the time limit ends the wait.
     await enforce('privileged')
-    expect((await failureOf(apply({ ...addons, timeoutSeconds: 2 }))).data.seconds).toBe(2)
+    const late = await failureOf(apply({ ...addons, timeoutSeconds: source === 'chart' ? 15 : 2 }))
+    expect(late).toMatchObject(source === 'chart' ? { code: problemCodes['helm-failed'] } : { data: { seconds: 2 } })
   })
 })
 

@@ -2,7 +2,7 @@ import { until } from '../../../base/until.js'
 import { ApiError, type KubernetesClient, type KubernetesObject } from '../../../client/kubernetes.js'
 import { askApiServer } from '../../../drain/access.js'
 import type { Difference } from '../../../model/plan.js'
-import { ProblemError } from '../../../model/problem.js'
+import { ProblemError, problemError } from '../../../model/problem.js'
 import { problemCodes } from '../../../model/problem-codes.js'
 import { askApi, requireApi } from '../../../steps/ask-api.js'
 import type { StepContext } from '../../../steps/context.js'
@@ -16,11 +16,13 @@ import { unreadyOfRelease } from '../observe.js'
 import { applyAll, applyOverDefaults } from './apply.js'
 import { hasSecrets } from './chart-input.js'
 import { type Review, reviewRelease, type Subject } from './chart-review.js'
-import { runHelm } from './helm.js'
+import { type HelmCall, runHelm } from './helm.js'
 import { isReplaceable } from './kinds.js'
 import { requireAccepted } from './losses.js'
 import { declares, prepareDeparture, takeOver } from './moves.js'
+import { unlessRefused } from './ready.js'
 import { disown, isForeign, type Recorded, readReleases, releaseOf, releasesRecord } from './releases.js'
+import { prepareRemovals } from './switched-off.js'
 import { readManifests, upgradeFlags } from './wanted.js'
 
 /** Releases that have left the file come last, the newest first: the others may replace them. */
@@ -59,6 +61,19 @@ const requireValid = async (ctx: StepContext, { revisions, wanted, existing = []
   await applyAll(ctx, objects, attempt, wanted?.secrets)
 }
 
+/** helm would wait until its time is over for pods that cannot be created. Throws addon-not-ready then, and leaves the release failed as helm would. */
+const upgrade = async (ctx: StepContext, subject: Subject, { wanted, existing = [] }: Review, call: HelmCall): Promise<void> => {
+  const startMs = performance.now()
+  // A hook that is still running can change the policy.
+  const isApplied = ({ metadata: { uid, generation } }: KubernetesObject): boolean =>
+    !wanted?.hasHooks || !existing.some(({ live }) => live.metadata.uid === uid && live.metadata.generation === generation)
+  const awaited = subject.chart?.wait === false ? [] : (wanted?.objects ?? [])
+  const reasons = await unlessRefused(ctx, awaited, isApplied, (signal) => runHelm({ ...ctx, signal }, call))
+  if (!reasons) return
+  await askApiServer(ctx, (client) => forgetKilled(client, subject))
+  throw problemError('addon-not-ready', { seconds: Math.round((performance.now() - startMs) / 1000), reasons })
+}
+
 const reconcileRelease = async (ctx: StepContext, subject: Subject): Promise<void> => {
   const { release, chart, recorded } = subject
   await askApiServer(ctx, (client) => forgetKilled(client, subject))
@@ -72,7 +87,8 @@ const reconcileRelease = async (ctx: StepContext, subject: Subject): Promise<voi
   await takeOver(ctx, nameOf(release), { ...wanted, objects: existing.flatMap(({ declared, arrives }) => (arrives ? [declared] : [])) })
   await setAsideObjects(ctx, existing)
   const attempt = { revision: (revisions[0]?.revision ?? 0) + 1, digest: input?.digest ?? '' }
-  await save(ctx, { ...release, attempt, hasSecrets: !chart || hasSecrets(chart) || edits.length > 0 || recorded?.hasSecrets === true })
+  const begun = { ...release, attempt, hasSecrets: !chart || hasSecrets(chart) || edits.length > 0 || recorded?.hasSecrets === true }
+  await save(ctx, begun)
   const staying = departure?.staying ?? []
   const stays = (object: KubernetesObject): boolean => staying.some((live) => declares(object, live))
   if (staying.length > 0) for (const revision of revisions) await askApiServer(ctx, (client) => disown(client, release, revision, stays))
@@ -83,7 +99,7 @@ const reconcileRelease = async (ctx: StepContext, subject: Subject): Promise<voi
     return save(ctx, release, { isGone: true })
   }
   const mayConflict = revisions[0]?.isServerSide || existing.some((object) => object.edits.length > 0)
-  await runHelm(ctx, {
+  await upgrade(ctx, { ...subject, recorded: begun }, review, {
     ...input,
     verb: 'upgrade',
     release: release.metadata,
@@ -145,6 +161,7 @@ export const reconcileCharts: StepWork = {
   run: async (ctx) => {
     await awaitKinds(ctx)
     const errors: unknown[] = []
+    await prepareRemovals(ctx, { deletes: false }).catch((error: unknown) => errors.push(error))
     for (const subject of await askApiServer(ctx, (client) => subjectsOf(ctx, client))) {
       ctx.signal?.throwIfAborted()
       if (!subject.chart && errors.length > 0)

@@ -76,10 +76,10 @@ const dependentsIn = (all: readonly KubernetesObject[]): ((object: KubernetesObj
 }
 
 /** What is lost with this object alone. The controller manager only fills in tokens and the certificate of the cluster. */
-const dataIn = (object: KubernetesObject): Lost | undefined => {
+const dataIn = (object: KubernetesObject, isKnown = false): Lost | undefined => {
   if (object.kind === 'PersistentVolumeClaim' || object.kind === 'PersistentVolume') return ['volume', 'its volume']
   if (object.kind === 'CustomResourceDefinition') return ['objects', 'all objects of this kind']
-  if (!isReplaceable(object)) return ['objects', 'any data that this kind stands for']
+  if (!isKnown && !isReplaceable(object)) return ['objects', 'any data that this kind stands for']
   const written = foreignFields(object, [fieldManager, 'helm', 'kube-controller-manager'])
   return written.some(([field]) => field === 'f:data' || field === 'f:binaryData')
     ? ['objects', 'what others have stored in it']
@@ -89,12 +89,13 @@ const dataIn = (object: KubernetesObject): Lost | undefined => {
 const usesHostNetwork = ({ spec }: KubernetesObject): boolean =>
   (spec as { template?: { spec?: { hostNetwork?: boolean } } } | undefined)?.template?.spec?.hostNetwork === true
 
-/** What is lost if these live objects are deleted. `keep` tells how to keep one. */
+/** What is lost if these live objects are deleted. `keep` tells how to keep one. `areKnown`: quorate renders them, so it knows what they are for. */
 export const removalLosses = async (
   client: Client,
   cluster: Cluster,
   objects: readonly KubernetesObject[],
   keep: (object: KubernetesObject) => string,
+  { areKnown = false } = {},
 ): Promise<Loss[]> => {
   if (objects.length === 0) return []
   const leaving = new Set(objects.map(({ metadata }) => metadata.uid))
@@ -105,7 +106,7 @@ export const removalLosses = async (
     const dependents = dependentsOf(object).filter(({ metadata }) => !leaving.has(metadata.uid))
     const claim = dependents.find(({ kind }) => kind === 'PersistentVolumeClaim')
     if (claim) return ['volume', `the volume of the claim ${claim.metadata.name}`]
-    const own = dataIn(object)
+    const own = dataIn(object, areKnown)
     if (own) return own
     // No file of the add-ons brings back what somebody else has put into a namespace.
     const other = dependents.find(
@@ -117,7 +118,7 @@ export const removalLosses = async (
         `everything ${object.kind === 'Namespace' ? 'in it' : 'that it owns'}, such as ${other.kind} ${other.metadata.name}`,
       ]
     if (failures.length > 0) return ['objects', `any of its objects that cannot be listed (${failures[0]})`]
-    if (cluster.network.plugin.kind !== 'none' || !usesHostNetwork(object)) return undefined
+    if (areKnown || cluster.network.plugin.kind !== 'none' || !usesHostNetwork(object)) return undefined
     return ['replica', 'the pod network, if it belongs to the network plugin']
   }
   const losses: Loss[] = []

@@ -51,7 +51,7 @@ export const takeOver = async (ctx: StepContext, heir: Owner, { objects, secrets
   const attempt = async (client: KubernetesClient, object: KubernetesObject): Promise<void> => {
     const live = await findObject(client, object)
     const owner = live && !appliedBy(live, managerFor(heir)) ? ownerOf(live) : heir
-    await applyOverDefaults(client, markedFor(heir, object), { manager: managerFor(owner ?? heir), dryRun: true })
+    await applyOverDefaults(client, markedFor(heir, object), { manager: managerFor(owner), dryRun: true })
   }
   await applyAll(ctx, objects, attempt, secrets)
   for (const object of objects) await askApiServer(ctx, (client) => handOver(client, object, heir))
@@ -94,7 +94,7 @@ export const prepareDeparture = async (
   { leaving, staying, others }: Departure,
   isUpgrade = false,
 ): Promise<void> => {
-  const owned = staying.filter((live) => ownerOf(live) === owner)
+  const owned = staying.filter((live) => (ownerOf(live) ?? owner) === owner)
   for (const [other, wanted] of others) {
     if (wanted instanceof ProblemError) throw wanted
     const attempt = async (client: KubernetesClient, object: KubernetesObject): Promise<void> => {

@@ -13,7 +13,8 @@ const [releaseName, releaseNamespace] = ['meta.helm.sh/release-name', 'meta.helm
 
 export const isRelease = (owner: Owner): boolean => owner.startsWith('Release ')
 
-export const managerFor = (owner: Owner): string => (isRelease(owner) ? 'helm' : fieldManager)
+/** The objects of quorate's own components have no owner. */
+export const managerFor = (owner: Owner | undefined): string => (owner && isRelease(owner) ? 'helm' : fieldManager)
 
 export const ownerOf = ({ metadata: { labels = {}, annotations = {} } }: KubernetesObject): Owner | undefined => {
   if (labels[pruneLabel] === 'true') return labels[addonLabel]
@@ -33,7 +34,7 @@ export const markedFor = (owner: Owner, object: KubernetesObject): KubernetesObj
 /** A live object as if `heir` had created it. So the heir meets no conflicts, and its apply removes the fields that it does not declare. */
 export const handedOver = (live: KubernetesObject, heir: Owner): KubernetesObject => {
   const manager = managerFor(heir)
-  const [former, own] = [appliedBy(live, managerFor(ownerOf(live) ?? heir)), appliedBy(live, manager)]
+  const [former, own] = [appliedBy(live, managerFor(ownerOf(live))), appliedBy(live, manager)]
   const managedFields = managedFieldsOf(live).flatMap((entry) =>
     entry !== former || entry === own ? [entry] : own ? [] : [{ ...entry, manager }],
   )

@@ -2,6 +2,7 @@ import { dirname } from 'node:path/posix'
 import { mapFewAtOnce } from '../../../base/few-at-once.js'
 import { until } from '../../../base/until.js'
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
+import { nameOf } from '../../../client/kubernetes-object.js'
 import { askApiServer } from '../../../drain/access.js'
 import { problemError } from '../../../model/problem.js'
 import { isByPolicy, refusalOf } from '../../../observe/restrictions.js'
@@ -23,16 +24,55 @@ interface Workload {
   volumeClaimTemplates?: KubernetesObject[]
 }
 
-/** Whether a policy refuses the pods of a workload. The report of its controller can be older than the correction, so a dry run confirms it. */
-const isRefused = async (client: KubernetesClient, live: KubernetesObject): Promise<boolean> => {
+/** Why a policy refuses the pods of a workload. The report of its controller can be older than the correction, so a dry run confirms it. */
+const refusalFor = async (client: KubernetesClient, live: KubernetesObject): Promise<string | undefined> => {
   const { template, volumeClaimTemplates = [] } = (live.spec ?? {}) as Workload
-  if (!template || !(hasCondition(live, 'ReplicaFailure') || (await lastEvent(client, live, 'FailedCreate')))) return false
+  if (!template || !(hasCondition(live, 'ReplicaFailure') || (await lastEvent(client, live, 'FailedCreate')))) return undefined
   const claims = volumeClaimTemplates.map(({ metadata: { name } }) => ({ name, persistentVolumeClaim: { claimName: name } }))
   const spec = { ...template.spec, volumes: [...(template.spec?.volumes ?? []), ...claims] }
   const pod = { metadata: { ...template.metadata, generateName: `${live.metadata.name}-` }, spec }
   const refusal = await refusalOf(client, `/api/v1/namespaces/${live.metadata.namespace}/pods`, pod, { deadlineMs: 15_000 })
   // A quota becomes free when previous pods end.
-  return refusal !== undefined && isByPolicy(refusal) && !refusal.text.includes('exceeded quota')
+  return refusal && isByPolicy(refusal) && !refusal.text.includes('exceeded quota') ? refusal.text : undefined
+}
+
+/** helm creates custom resources last, and one of them can be the exception from the policy. */
+const graceMs = 10_000
+
+/**
+ * Runs `work`, which applies the `declared` objects and waits for them. If a policy keeps refusing the pods of one, aborts it and returns why.
+ * `isApplied` tells whether `work` has come to a live object.
+ */
+export const unlessRefused = async (
+  ctx: StepContext,
+  declared: readonly KubernetesObject[],
+  isApplied: (live: KubernetesObject) => boolean,
+  work: (signal: AbortSignal) => Promise<unknown>,
+): Promise<string | undefined> => {
+  const stop = new AbortController()
+  const signal = AbortSignal.any([stop.signal, ...(ctx.signal ? [ctx.signal] : [])])
+  const workloads = declared.filter(({ spec }) => (spec as Workload | undefined)?.template)
+  const refusedSinceMs = new Map<KubernetesObject, number>()
+  const look = async (client: KubernetesClient): Promise<string | undefined> => {
+    for (const object of workloads) {
+      const live = await findObject(client, object)
+      const refusal = live && unreadyReason(live) && isApplied(live) && (await refusalFor(client, { ...live, spec: object.spec }))
+      const sinceMs = refusedSinceMs.get(object) ?? performance.now()
+      if (!refusal) refusedSinceMs.delete(object)
+      else if (performance.now() - sinceMs < graceMs) refusedSinceMs.set(object, sinceMs)
+      else return `${nameOf(object)}: ${refusal}`
+    }
+    return undefined
+  }
+  const patience = { everyMs: 2000, withinMs: Number.POSITIVE_INFINITY, signal, passing: () => true }
+  const watching = until(patience, () => askApiServer({ ...ctx, signal }, look), String)
+  const working = work(signal).then(() => undefined)
+  try {
+    return await Promise.race([working, watching])
+  } finally {
+    stop.abort()
+    await Promise.allSettled([working, watching])
+  }
 }
 
 /** Waits until these live objects are ready, and tells `onSeen` their states. Throws addon-not-ready, at once if waiting cannot help. */
@@ -49,7 +89,7 @@ export const awaitReady = async (
     const state = live ?? (await lastStateOf(client, seen))
     onSeen(state)
     if (!unreadyReason(state)) return []
-    if (!live || hasCondition(live, 'Failed') || (await isRefused(client, live))) failed.push(state)
+    if (!live || hasCondition(live, 'Failed') || (await refusalFor(client, live))) failed.push(state)
     return [state]
   }
   const look = async (): Promise<true | undefined> => {

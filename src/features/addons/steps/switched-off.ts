@@ -9,6 +9,7 @@ import type { Difference, Loss } from '../../../model/plan.js'
 import { ProblemError, problem } from '../../../model/problem.js'
 import { corednsObjects } from '../../../render/coredns.js'
 import { kubeProxyObjects } from '../../../render/kube-proxy-objects.js'
+import { webObjects } from '../../../render/web.js'
 import { askApi } from '../../../steps/ask-api.js'
 import { clusterSet } from '../../../steps/cluster.js'
 import type { StepContext } from '../../../steps/context.js'
@@ -16,8 +17,10 @@ import { findObject } from '../../../steps/edits/managed-objects.js'
 import { keyOf, nameOf, readRecord, recordObject } from '../../../steps/edits/object-record.js'
 import type { StepWork } from '../../../steps/step.js'
 import { addonLabel } from '../render/built-in.js'
-import { metallbNamespace } from '../render/metallb.js'
-import { removableMetallb, sparingNamespace } from './metallb-removal.js'
+import { memberlistSecret, metallbNamespace, metallbObjects } from '../render/metallb.js'
+import { kubectlFor } from './apply.js'
+import { removalLosses } from './losses.js'
+import { type Departure, departureOf, prepareDeparture } from './moves.js'
 import { metallbLosses } from './pool-losses.js'
 
 const patience = 45
@@ -36,24 +39,25 @@ const removeServiceRules = async ({ cluster, fleet, emit }: StepContext): Promis
   await Promise.all(nodes(cluster).map(({ name }) => remove(name)))
 }
 
+const isNamespace = ({ kind }: KubernetesObject): boolean => kind === 'Namespace'
 const runsPods = ({ kind }: KubernetesObject): boolean => kind === 'Deployment' || kind === 'DaemonSet'
 
 interface Component {
-  component: string
+  title: string
   isOn: (cluster: Cluster) => boolean
   objects: (cluster: Cluster) => KubernetesObject[]
   /** Its own namespace. Without that, nothing else is looked for unless the record has it. */
   namespace?: string
-  /** Which objects are deleted, given the live ones that quorate has declared. Default: all of these. */
-  select?: (client: KubernetesClient, cluster: Cluster, remains: readonly KubernetesObject[]) => Promise<KubernetesObject[]>
+  /** What quorate has created in that namespace without declaring it. */
+  generated?: KubernetesObject
   losses: (client: KubernetesClient, remains: readonly KubernetesObject[]) => Promise<Loss[]>
   /** Runs when its pods are deleted. Its other objects still exist then, so an interrupted run continues. */
   cleanUp?: (ctx: StepContext) => Promise<void>
 }
 
 /** A component that every application depends on. */
-const essential = (component: string, field: string, consequence: string): Pick<Component, 'component' | 'losses'> => ({
-  component,
+const essential = (component: string, field: string, consequence: string): Pick<Component, 'title' | 'losses'> => ({
+  title: component,
   losses: async (_, remains) =>
     remains.filter(runsPods).map((object) => ({
       loses: 'replica',
@@ -61,6 +65,12 @@ const essential = (component: string, field: string, consequence: string): Pick<
       problem: problem('component-switched-off', { component, field, consequence }),
     })),
 })
+
+/** What `loadBalancer` declares. Its CustomResourceDefinitions stay, because the owner's objects would be deleted with them. */
+const removableMetallb = (cluster: Cluster): KubernetesObject[] => {
+  const pooled = { ...cluster, loadBalancer: { addressPool: [] } }
+  return [...metallbObjects(pooled), ...webObjects(pooled)].filter(({ kind }) => kind !== 'CustomResourceDefinition')
+}
 
 const components: readonly Component[] = [
   {
@@ -75,11 +85,11 @@ const components: readonly Component[] = [
     cleanUp: removeServiceRules,
   },
   {
-    component: 'MetalLB',
+    title: 'MetalLB',
     isOn: ({ loadBalancer }) => loadBalancer !== undefined,
     objects: removableMetallb,
     namespace: metallbNamespace,
-    select: sparingNamespace,
+    generated: { apiVersion: 'v1', kind: 'Secret', metadata: { name: memberlistSecret, namespace: metallbNamespace } },
     losses: metallbLosses,
   },
 ]
@@ -88,7 +98,7 @@ const switchedOff = (cluster: Cluster): Component[] => components.filter(({ isOn
 
 /** The objects of a component that quorate has declared and that still exist. A replacement may have the same names, also as an add-on. */
 const remainsOf = async (ctx: StepContext, client: KubernetesClient, component: Component): Promise<KubernetesObject[]> => {
-  const { objects, namespace, select } = component
+  const { objects, namespace, generated } = component
   const record = await readRecord(client, clusterSet(ctx).record)
   if (record.size === 0 && namespace && !(await client.find(`/api/v1/namespaces/${namespace}`))) return []
   const declared = async (object: KubernetesObject): Promise<KubernetesObject[]> => {
@@ -102,19 +112,51 @@ const remainsOf = async (ctx: StepContext, client: KubernetesClient, component: 
     return isBare || managers.includes(fieldManager) ? [live] : []
   }
   const remains = (await Promise.all(objects(ctx.cluster).map(declared))).flat()
-  return select ? select(client, ctx.cluster, remains) : remains
+  const key = generated && remains.some(isNamespace) ? await findObject(client, generated) : undefined
+  return key ? [...remains, key] : remains
 }
 
-const remove = async (ctx: StepContext, component: Component): Promise<void> => {
-  const remains = await askApiServer(ctx, (client) => remainsOf(ctx, client, component))
-  if (remains.length === 0) return
-  const [loss] = ctx.acceptLoss ? [] : await askApiServer(ctx, (client) => component.losses(client, remains))
+/** Any name that no add-on has. */
+const owner = 'components'
+
+const howToKeep = (object: KubernetesObject): string => `first save it, and what it owns: ${kubectlFor('get -o yaml', object)}`
+
+interface Removal extends Departure {
+  component: Component
+  losses: Loss[]
+}
+
+/** By the same rules as the removal of an add-on, but a namespace that holds something else stays. Empty if nothing is left of any. */
+const removalsOf = async (ctx: StepContext, client: KubernetesClient): Promise<Removal[]> => {
+  const removals: Removal[] = []
+  for (const component of switchedOff(ctx.cluster)) {
+    const former = await remainsOf(ctx, client, component)
+    if (former.length === 0) continue
+    const departure = await departureOf(ctx, client, { owner, former, remaining: [] })
+    const found = await removalLosses(client, ctx.cluster, departure.leaving, howToKeep, { areKnown: true })
+    const lossesOf = (object: KubernetesObject): Loss[] => found.filter(({ application }) => application === nameOf(object))
+    const leaving = departure.leaving.filter((object) => !isNamespace(object) || lossesOf(object).length === 0)
+    const losses = [...(await component.losses(client, former)), ...leaving.flatMap(lossesOf)]
+    removals.push({ ...departure, component, leaving, losses })
+  }
+  return removals
+}
+
+/** Hands over what an add-on declares now, if the API accepts all add-ons. The step of the charts calls it too, because either can come first. */
+export const prepareRemovals = async (ctx: StepContext, { deletes }: { deletes: boolean }): Promise<Removal[]> => {
+  const removals = await askApiServer(ctx, (client) => removalsOf(ctx, client))
+  const [loss] = ctx.acceptLoss ? [] : removals.flatMap(({ losses }) => losses)
   if (loss) throw new ProblemError(loss.problem)
+  for (const removal of removals) await prepareDeparture(ctx, owner, deletes ? removal : { ...removal, leaving: [] })
+  return removals
+}
+
+const remove = async (ctx: StepContext, { component, leaving, staying }: Removal): Promise<void> => {
   const deleteAll = (objects: readonly KubernetesObject[]): Promise<unknown> =>
     askApiServer(ctx, (client) => Promise.all(objects.map(async (object) => client.delete(await client.pathOf(object)))))
-  await deleteAll(remains.filter(runsPods))
-  await component.cleanUp?.(ctx)
-  await deleteAll(remains)
+  await deleteAll(leaving.filter(runsPods))
+  if (!staying.some(runsPods)) await component.cleanUp?.(ctx)
+  await deleteAll(leaving)
   const place = clusterSet(ctx).record
   await askApiServer(ctx, async (client) => {
     const record = await readRecord(client, place)
@@ -129,23 +171,21 @@ export const withSwitchedOff = (declare: StepWork): StepWork => ({
     askApi(ctx, async (client) => {
       const seen = await declare.observe(ctx, machine)
       if (seen.state === 'blocked') return seen
-      const found = await Promise.all(switchedOff(ctx.cluster).map(async (one) => ({ one, remains: await remainsOf(ctx, client, one) })))
-      const left = found.filter(({ remains }) => remains.length > 0)
-      if (left.length === 0) return seen
-      const losses = await Promise.all(left.map(({ one, remains }) => one.losses(client, remains)))
-      const deleted = left
-        .flatMap(({ remains }) => remains)
+      const removals = await removalsOf(ctx, client)
+      if (removals.length === 0) return seen
+      const deleted = removals
+        .flatMap(({ leaving }) => leaving)
         .map((object): Difference => ({ of: nameOf(object), action: 'delete', lines: [] }))
       return {
         ...seen,
         state: 'todo',
-        reason: `switched off: ${left.map(({ one }) => one.component).join(', ')}`,
+        reason: `switched off: ${removals.map(({ component }) => component.title).join(', ')}`,
         differences: [...deleted, ...(seen.differences ?? [])],
-        losses: [...losses.flat(), ...(seen.losses ?? [])],
+        losses: [...removals.flatMap(({ losses }) => losses), ...(seen.losses ?? [])],
       }
     }),
   run: async (ctx, machine) => {
-    for (const component of switchedOff(ctx.cluster)) await remove(ctx, component)
+    for (const removal of await prepareRemovals(ctx, { deletes: true })) await remove(ctx, removal)
     await declare.run(ctx, machine)
   },
 })
