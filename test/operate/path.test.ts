@@ -149,12 +149,15 @@ describe('a dry run', () => {
       { command: 'heal', call: (options) => verbs.heal(file, options) },
     )
 
-  it.each(calls)('of $command takes no lock, and writes nothing here or on the hosts', async ({ call }) => {
+  it('of any command takes no lock, and writes nothing here or on the hosts', async () => {
     const hosts = fakeHosts(ownedBy(await recordServing(cluster)))
     const before = filesHere()
-    // Without an API, some commands cannot tell what they would do.
-    const outcome = await dryRunOf(call({ ...changeOptions(), dryRun: true })).catch((error) => error.problem ?? Promise.reject(error))
-    expect(outcome.steps?.length ?? outcome.code).toBeTruthy()
+    // All at once, because they wait for an API that does not exist. Without it, some cannot tell what they would do.
+    const outcomes = calls.map(async ({ command, call }) => {
+      const outcome = await dryRunOf(call({ ...changeOptions(), dryRun: true })).catch((error) => error.problem ?? Promise.reject(error))
+      expect(outcome.steps?.length ?? outcome.code, command).toBeTruthy()
+    })
+    await Promise.all(outcomes)
     expect(hosts.sent.filter((request) => /^(write|upload) |operator-lock\.sh/.test(request))).toEqual([])
     expect(filesHere()).toEqual(before)
   })
