@@ -66,7 +66,7 @@ export const newPod = (ctx: StepContext, machine: string): NewPod => {
     }).catch((error: unknown) => {
       ctx.signal?.throwIfAborted()
       const key = error instanceof ApiError && isByPolicy(error) ? podFailures.refused : podFailures.notStarted
-      return new Map([[key, `a new pod cannot be created: ${reasonOf(error)}`]])
+      return new Map([[key, `a new pod cannot be created: ${error instanceof ApiError ? error.text : reasonOf(error)}`]])
     })
 
   const remove = async (): Promise<void> => {

@@ -87,9 +87,12 @@ const survey = async (ctx: StepContext, client: KubernetesClient, set: AddonObje
 }
 
 const observeObjects = async (ctx: StepContext, client: KubernetesClient, set: AddonObjects): Promise<Seen> => {
-  const { reviews, record, former, leaving, losses } = await survey(ctx, client, set)
+  const { reviews, record, former, leaving, arriving, losses } = await survey(ctx, client, set)
   const seen = await seenOf(client, reviews)
   const deleted = leaving.map((object): Difference => ({ of: nameOf(object), action: 'delete', lines: [] }))
+  const moved = arriving
+    .filter((object) => !seen.differences?.some(({ of }) => of === nameOf(object)))
+    .map((object): Difference => ({ of: nameOf(object), action: 'update', lines: [`+label ${addonLabel}=${set.name}`] }))
   const added = reviews.flatMap(({ live, wanted }) => (live || record.has(keyOf(wanted)) ? [] : [wanted]))
   // Only the plan asks: while the step runs, the manifests of the same change add their objects.
   if (set.lossesThrough && added.length > 0 && (await ctx.inService())) losses.push(...(await set.lossesThrough(client, added)))
@@ -98,7 +101,7 @@ const observeObjects = async (ctx: StepContext, client: KubernetesClient, set: A
     (seen.state === 'todo' && seen.reason) ||
     (first && `${nameOf(first)} is no longer in the file`) ||
     (record.has(keyOf(unfinished)) && 'the last change has not finished')
-  return reason ? { ...seen, state: 'todo', reason, differences: [...(seen.differences ?? []), ...deleted], losses } : seen
+  return reason ? { ...seen, state: 'todo', reason, differences: [...(seen.differences ?? []), ...moved, ...deleted], losses } : seen
 }
 
 /** The charts leave at the same time, and helm fails if the namespace of its release disappears. */
