@@ -112,10 +112,19 @@ describe('with unfinished edits in all files', () => {
     expect(await applications()).toEqual(before)
   })
 
+  const deployments = async () => (await get('deployments', '-A', '-o', 'jsonpath={.items[*].metadata.name}')).split(' ').sort()
+  let backup = ''
+
   it('up applies the rest', async () => {
+    backup = join(lab.cwd, JSON.parse((await ok('backup', 'create', path, '--to', lab.cwd, '-o', 'json')).out).name)
     writeAddons(deployment('draft'), deployment('till'))
     await ok('up', path)
-    const names = await get('deployments', '-A', '-o', 'jsonpath={.items[*].metadata.name}')
-    expect(names.split(' ').sort()).toEqual(['coredns', 'draft', 'till'])
+    expect(await deployments()).toEqual(['coredns', 'draft', 'till'])
+  })
+
+  it('restore ends with the objects of the backup, and says that the files differ', async () => {
+    const { err } = await ok('restore', backup, path, '--yes', name)
+    expect(err).toMatch(/left as they are.*quorate up/s)
+    expect(await deployments()).toEqual(['coredns', 'till', 'web'])
   })
 })
