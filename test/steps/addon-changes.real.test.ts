@@ -208,6 +208,7 @@ describe('a component that is switched off', () => {
   const named = (object, name, namespace) => ({ ...object, metadata: { name, namespace } })
   const coredns = named(deployment, 'coredns', 'kube-system')
   beforeEach(() => run(step, on))
+  afterAll(() => run(step, demo, {}, { acceptLoss: true }))
 
   it('needs permission for data that would go with it', async () => {
     const [off, controller] = [{ ...on, loadBalancer: undefined }, named(deployment, 'controller', 'metallb-system')]
@@ -321,7 +322,7 @@ describe('a workload', () => {
     await edit(node, { spec: { taints: null } })
     const addons = place({ ...deployment, kind, metadata: { name, namespace: name } })
     const { data } = await failureOf(apply(addons))
-    expect(data.reasons).toContain('violates PodSecurity')
+    expect(data).toEqual({ seconds: expect.any(Number), reasons: expect.stringContaining('violates PodSecurity') })
     expect(data.seconds).toBeLessThan(timeoutSeconds)
     expect((await revisions(name)).map(({ status }) => status)).toEqual(source === 'chart' ? ['failed'] : [])
     // Now only the time limit ends the wait.

@@ -80,6 +80,12 @@ it('fails, also in a second run, and keeps the node cordoned if its Services do 
   expect([reboots, isCordoned(node('w-1'))]).toEqual([['w-1'], true])
 })
 
+it('says until when it waits for the machine', async () => {
+  const notes = []
+  await reboot('w-1', { emit: (event) => notes.push(event.note) })
+  expect(notes).toContainEqual(expect.stringMatching(/waits for its return until \d\d:\d\d UTC/))
+})
+
 it('does not wait for rules that no node has', async () => {
   hasRules = () => false
   await reboot('w-1')

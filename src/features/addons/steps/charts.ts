@@ -160,8 +160,9 @@ export const reconcileCharts: StepWork = {
   },
   run: async (ctx) => {
     await awaitKinds(ctx)
+    // The step that removes them reports failures.
+    await prepareRemovals(ctx, { deletes: false }).catch(() => undefined)
     const errors: unknown[] = []
-    await prepareRemovals(ctx, { deletes: false }).catch((error: unknown) => errors.push(error))
     for (const subject of await askApiServer(ctx, (client) => subjectsOf(ctx, client))) {
       ctx.signal?.throwIfAborted()
       if (!subject.chart && errors.length > 0)
