@@ -353,6 +353,7 @@ export const problemCodes = {
   'worse-than-before': 'Q4445',
   'reboot-not-survived': 'Q4446',
   'plan-outdated': 'Q4447',
+  'keys-during-change': 'Q4448',
   'endpoint-name-in-use': 'Q4501',
   'endpoint-name-removed': 'Q4502',
   'component-rejects-setting': 'Q4510',

@@ -58,7 +58,7 @@ const awaitDeletion = async (
 }
 
 /**
- * The steps for the phases in plan/leave-phases.ts. For a machine that does not respond, only its etcd member and its node are removed. If
+ * The steps for the phases in plan/machine-removal-phases.ts. For a machine that does not respond, only its etcd member and its node are removed. If
  * the cluster was never in service, only the parts on the machine are removed.
  */
 export const leaveWork = (leaving: Leaving): Record<string, StepWork> => {

@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
+import { rotateKey } from '../../src/features/encryption/operate/rotate-key.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import { findRunning, findTarget } from '../../src/operate/access/target.js'
 import { prepareReplace } from '../../src/operate/commands/edit-machines.js'
@@ -50,4 +51,17 @@ it('authorities are not replaced while a machine that leaves would keep the prev
   fakeHosts(withoutFacts)
   const problems = await thrownBy(rotateAuthorities('prod', undefined, 'prod', changeOptions()))
   expect(problems.map(({ code }) => code)).toContain('Q4084')
+})
+
+it.each([
+  ['certs rotate-ca', () => rotateAuthorities('prod', undefined, 'prod', changeOptions())],
+  ['secrets rotate-key', () => rotateKey('prod', changeOptions())],
+])('%s does not try a setting again at which a change has stopped, but continues its own work', async (_, command) => {
+  fakeHosts(withoutFacts)
+  const codesAfter = async (begun) => {
+    await interrupted(running, begun)
+    return (await thrownBy(command())).map(({ code }) => code)
+  }
+  expect(await codesAfter({ ...running, kubelet: { config: { resolvConf: '/absent' } } })).toContain('Q4448')
+  expect(await codesAfter(running)).not.toContain('Q4448')
 })

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { expand } from '../../src/plan/expand.js'
-import { leaveStage } from '../../src/plan/leave-phases.js'
+import { leaveStage } from '../../src/plan/machine-removal-phases.js'
 import { rollOut } from '../../src/plan/rollout.js'
 import { bootstrap } from './bootstrap.js'
 

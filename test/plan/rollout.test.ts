@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { type Cluster, controlPlanes, type Role } from '../../src/model/cluster.js'
 import { expand, type Slot } from '../../src/plan/expand.js'
-import { stayingClaims } from '../../src/plan/leave-phases.js'
+import { stayingClaims } from '../../src/plan/machine-removal-phases.js'
 import { rollOut, type Serving, withRunningNodes } from '../../src/plan/rollout.js'
 import { bootstrap } from './bootstrap.js'
 

@@ -68,7 +68,7 @@ the machines does not depend on add-ons.`,
   },
   'Q4544 addon-removal-loses': {
     title: 'The removal of an add-on would lose something',
-    message: '{application} is no longer in spec.addons, and deleting it would lose {what}',
+    message: '{application} has left the cluster file, and deleting it would lose {what}',
     remedy: 'put it back, or add --accept-loss. To keep it: {keep}',
     explain: `quorate deletes what leaves spec.addons. It asks first, unless the object and all that is deleted with it are of
 kinds that are known to hold no data. Volumes, CustomResourceDefinitions and custom resources are not. It also asks for

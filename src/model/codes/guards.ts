@@ -48,6 +48,14 @@ changed the cluster in between: a person, another program, or a failure.
 To see the new plan first, add --dry-run.`,
     exit: 1,
   },
+  'Q4448 keys-during-change': {
+    title: 'Another change has not ended',
+    message: '{change} has not ended, and this command would continue it',
+    remedy: 'correct the cluster file if that change has failed, and complete it: {apply}. Then run this command again',
+    explain: `Some machines may have the previous settings, and others the new ones. A command that replaces keys writes the files of
+all machines, so it would have to choose. Only the cluster file says which settings you want.`,
+    exit: 1,
+  },
   'Q4445 worse-than-before': {
     title: 'Check fails since the change',
     message: 'this check passed before the command, and fails now: {claim} ({evidence})',

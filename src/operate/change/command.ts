@@ -26,6 +26,8 @@ export interface Intent {
   leaving?: readonly string[] | 'any'
   /** How the version of Kubernetes may change. Default: not at all. */
   version?: 'newer' | 'any'
+  /** The command changes only keys, so it must neither complete nor revert another change. */
+  onlyKeys?: boolean
   /** All checks must pass before, on all machines. */
   needsHealth?: boolean
   /** The command deletes data, so the operator must have typed the name of the cluster. */

@@ -7,7 +7,7 @@ import type { Baseline } from './baseline.js'
 import type { Intent } from './command.js'
 import { blockedSteps, lostFunctions, overwrittenEdits, unacceptedLosses, unhealthy } from './guards/effects.js'
 import { missingMachines, renamedHosts, silentNewHosts, wrongAddresses } from './guards/machines.js'
-import { otherVersion, unfinishedChange, unfinishedRestore } from './guards/records.js'
+import { keysDuringChange, otherVersion, unfinishedChange, unfinishedRestore } from './guards/records.js'
 import type { Identified } from './identify.js'
 
 /** A guard is a pure function that returns its reasons against a change. */
@@ -29,6 +29,7 @@ const beforeBaseline: Guards<(identified: Identified) => Problem[]> = [
 
 const afterPlan: Guards<(baseline: Baseline, plan: Plan, permissions: Permissions) => Problem[]> = [
   [missingMachines, ['apply']],
+  [keysDuringChange, ['apply']],
   [unhealthy, ['apply', 'maintenance']],
   [lostFunctions, ['maintenance']],
   [blockedSteps, ['apply', 'maintenance']],

@@ -7,7 +7,7 @@ import { distinctHosts } from '../../model/host-names.js'
 import type { Plan } from '../../model/plan.js'
 import { type ProblemError, problem, problemError } from '../../model/problem.js'
 import { problemCodes } from '../../model/problem-codes.js'
-import { removalStages } from '../../plan/removal-phases.js'
+import { removalStages } from '../../plan/cluster-removal-phases.js'
 import { ownAuthorities, ownerIfReached, ownerOf } from '../access/ownership.js'
 import { type Target, targetOf } from '../access/place.js'
 import type { Session } from '../access/session.js'
@@ -93,7 +93,7 @@ const requireAuthorities = async (target: Target): Promise<string[]> => {
 /** Only these exist on every host of a cluster. The folder of the second one can also contain the state of an operator. */
 const records = ['/etc/quorate', '/var/lib/quorate/before']
 
-/** The work for the phases in plan/removal-phases.ts. */
+/** The work for the phases in plan/cluster-removal-phases.ts. */
 const treeOf = ({ cluster, fleet, state }: Target, authorities: readonly string[], gone: readonly string[]): Tree => ({
   stages: removalStages,
   work: {

@@ -169,7 +169,7 @@ export const rotateAuthorities = async (
   }
   const scopeIn = (context: Context): Promise<Scope> => scopeOfRotation(target, authorities, () => isUnused(context))
 
-  const intent = { file, needsHealth: !continues, confirmation: { typed: confirmed } }
+  const intent = { file, onlyKeys: true, needsHealth: !continues, confirmation: { typed: confirmed } }
   const command: Command<ApplyResult, ApplyOptions> = {
     ...applying('certs rotate-ca', intent),
     examine: async (context) => [...(await examine(context)), ...(await runExaminations(['encryption'], context))],

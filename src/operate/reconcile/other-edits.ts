@@ -5,6 +5,7 @@ import type { Emit } from '../../model/event.js'
 import { problemError } from '../../model/problem.js'
 import { reachedAs, type Target, targetOf } from '../access/place.js'
 import type { Context } from '../change/context.js'
+import { hasOpenSettings } from '../change/guards/records.js'
 import { readApplied, readIntended } from '../state/applied.js'
 
 /** Names what a command applies only because it is in the file. */
@@ -28,9 +29,8 @@ export const withoutOtherEdits = async ({ cluster, state }: Target, emit: Emit):
   return targetOf(reachedAs(cluster, last), state.place)
 }
 
-/** Whether a takeover or a change of the settings or machines has not been completed. Then only the file says whether it continues or is reverted. */
+/** Whether a takeover or a change of the file has not been completed. */
 export const isHalfApplied = async ({ state }: Target): Promise<boolean> => {
-  if (isUnfinished(await readTakeover(state))) return true
-  const [applied, begun] = await Promise.all([readApplied(state), readIntended(state)])
-  return begun !== undefined && (!applied || changedFields(applied.cluster, begun.cluster).length > 0)
+  const [takeover, applied, intended] = await Promise.all([readTakeover(state), readApplied(state), readIntended(state)])
+  return isUnfinished(takeover) || hasOpenSettings({ applied, intended })
 }

@@ -39,7 +39,7 @@ const podsMayNeedAddons = (cluster: Cluster): boolean => {
 
 const leaveAlone: StepWork = { observe: async () => ({ state: 'done' }), run: async () => {} }
 
-/** The phases of add-ons, if there can be something to install or to remove. With a `goal`, the next part of the change must not wait for one. */
+/** The phases of add-ons, if there can be something to install or to remove. With a `goal`, the next round must not wait for one. */
 export const addons = async (
   session: Session,
   { addons: scope, goal }: { addons?: AddonScope | undefined; goal?: Cluster | undefined },
@@ -51,10 +51,12 @@ export const addons = async (
 
   // Any command can complete the first build, which may need an add-on for the pod network.
   const isWhole = scope === 'all' || !(await readApplied(session.state))
+  // The replacement of a component comes with the add-ons, in the last round.
+  const ofWhole = goal ? keepsSwitchedOff : {}
   const phases = addonStage.phases.filter(({ id }) => isWhole || id === 'addons/built-in')
   return {
     stages: !goal && (await hasAddons(session)) ? [{ ...addonStage, phases }] : [],
-    work: isWhole ? {} : { ...keepsSwitchedOff, 'cluster/plugin': leaveAlone, 'addons/built-in': updateBuiltIn },
+    work: isWhole ? ofWhole : { ...keepsSwitchedOff, 'cluster/plugin': leaveAlone, 'addons/built-in': updateBuiltIn },
     mayFail: phases.map(({ id }) => id),
   }
 }

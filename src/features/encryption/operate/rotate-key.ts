@@ -40,7 +40,11 @@ export const rotateKey = async (file: string | undefined, options: ApplyOptions)
     await keepEncryption(pki, { ...(keys.rotates || keys.next !== undefined ? keys : reading(keys, makeKey())), rotates: true })
   }
   const aim = isBegun ? 'continues the change of the key that was interrupted' : 'all API servers get the new key, only for reading'
-  const command = applying('secrets rotate-key', { file, needsHealth: encryptsSecrets(cluster) && !isBegun }, { edit, aim, measure: true })
+  const command = applying(
+    'secrets rotate-key',
+    { file, onlyKeys: true, needsHealth: encryptsSecrets(cluster) && !isBegun },
+    { edit, aim, measure: true },
+  )
   const { ms, clients = [], checks } = await change(command, target, options)
   return { cluster: cluster.name, key: (await readEncryption(state.pki))?.forms[0] ?? '', ms, clients, checks }
 }
