@@ -52,7 +52,9 @@ const rewriting: Preparation = () => ({ stages: [secretsStage], work: { 'secrets
 
 const aimOf = (from: Encryption, to: Encryption): string => {
   if (from.next !== undefined) return 'all API servers have the new key, and now write with it'
-  return writesPlain(to) ? 'all Secrets are decrypted' : 'all Secrets get the current key, and the API servers lose the others'
+  return writesPlain(to)
+    ? 'all Secrets are decrypted'
+    : 'all Secrets are encrypted with the current key, and the API servers lose the others'
 }
 
 /**
