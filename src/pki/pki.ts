@@ -1,8 +1,10 @@
 import { X509Certificate } from 'node:crypto'
+import { sharedKeyFiles } from '../features/encryption/pki.js'
+import { hostedSecrets } from '../features/hosted/pki.js'
+import type { HostedSecrets } from '../features/hosted/render/names.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
 import { problemError } from '../model/problem.js'
-import type { HostedSecrets } from '../render/hosted-names.js'
 import {
   type Authorities,
   authoritiesExist,
@@ -12,10 +14,8 @@ import {
   readAuthorities,
   trustedBy,
 } from './authorities.js'
-import { sharedKeyFiles } from './encryption.js'
 import { type Expiry, listExpiry } from './expiry.js'
 import { filesFor } from './files.js'
-import { hostedSecrets } from './hosted.js'
 import { renderKubeconfig } from './kubeconfig.js'
 import { type Leaves, NotIssued, openLeaves } from './leaves.js'
 import { partFilesFor, withPartFiles } from './part-files.js'
@@ -86,7 +86,7 @@ export const openPki = async (dir: string, options: PkiOptions = {}): Promise<Pk
   const now = options.now ?? Date.now
   if (!(await authoritiesExist(dir))) await makeAuthorities(dir, now())
   const authorities = await readAuthorities(dir)
-  return pkiOf(dir, authorities, openLeaves(dir, authorities, now, false), now, false)
+  return pkiOf(dir, authorities, openLeaves(dir, authorities, now, 'store'), now, false)
 }
 
 export interface KeptPki extends Omit<Pki, 'filesFor' | 'hostedSecrets'> {
@@ -96,11 +96,11 @@ export interface KeptPki extends Omit<Pki, 'filesFor' | 'hostedSecrets'> {
 }
 
 /** Reads the stored keys without writing, for plans. Undefined if there are no authorities yet. */
-export const findPki = async (dir: string, options: PkiOptions = {}): Promise<KeptPki | undefined> => {
+export const findPki = async (dir: string, options: PkiOptions & { renewsInMemory?: boolean } = {}): Promise<KeptPki | undefined> => {
   const now = options.now ?? Date.now
   if (!(await authoritiesExist(dir))) return undefined
   const authorities = await readAuthorities(dir)
-  const pki = pkiOf(dir, authorities, openLeaves(dir, authorities, now, true), now, true)
+  const pki = pkiOf(dir, authorities, openLeaves(dir, authorities, now, options.renewsInMemory ? 'renew-in-memory' : 'read'), now, true)
   const ifIssued = <T>(asked: Promise<T>): Promise<T | undefined> =>
     asked.catch((error: unknown) => {
       if (error instanceof NotIssued) return undefined

@@ -4,14 +4,14 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterAll, describe, expect, it } from 'vitest'
 import { parse, stringify } from 'yaml'
+import { withKeysOfSecrets } from '../../src/features/encryption/operate/phases.js'
+import { examineEncryption } from '../../src/features/encryption/operate/refusals.js'
+import { takeSavedKeys } from '../../src/features/encryption/operate/restore.js'
+import { beginningWith, keepEncryption, makeKey, reading } from '../../src/features/encryption/pki.js'
+import { encryptionName, readEncryption, renderEncryptionConfig, sharedKeysPath, sharedText } from '../../src/features/encryption/render.js'
+import { encryptsSecrets } from '../../src/features/hardening/model.js'
 import { fakeFleet } from '../../src/machine/fake.js'
-import { encryptsSecrets } from '../../src/model/hardened.js'
-import { beginEncryption, nextPhase, withEncryptionSteps } from '../../src/operate/reconcile/encryption/phases.js'
-import { examineEncryption } from '../../src/operate/reconcile/encryption/refusals.js'
-import { takeSavedKeys } from '../../src/operate/reconcile/encryption/restore.js'
-import { beginningWith, keepEncryption, makeKey, reading } from '../../src/pki/encryption.js'
 import { partOf } from '../../src/render/control-plane-parts.js'
-import { encryptionName, readEncryption, renderEncryptionConfig, sharedKeysPath, sharedText } from '../../src/render/encryption.js'
 import { stacked } from '../render/clusters.js'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-keys-'))
@@ -25,6 +25,14 @@ const newState = ({ served = true } = {}) => {
   const pki = mkdtempSync(join(root, 'state-'))
   if (served) writeFileSync(join(pki, 'served'), '')
   return { pki, served: join(pki, 'served') }
+}
+
+const roundsFor = ({ cluster, state }) => withKeysOfSecrets([{ cluster, aim: '' }], state)
+
+/** Makes the edits of a round, and returns its cluster. */
+const enter = async ({ cluster, keyEdits }, { pki }) => {
+  for (const edit of keyEdits) await edit(pki)
+  return cluster
 }
 
 /** What an API server that starts now can read. It writes the first. */
@@ -67,15 +75,19 @@ it('every API server can read every Secret, wherever commands are killed', async
         return
       }
       if (does === 'rotate' && keys && cluster === hardened && !keys.next) await keepEncryption(state.pki, reading(keys, makeKey()))
-      if (does === 'restore') await takeSavedKeys({ target, baseline: { files: [], owners: new Map() } }, backup)
-      const first = await beginEncryption(target)
+      if (does === 'restore') await takeSavedKeys({ target, baseline: { files: [], owners: new Map() } }, backup, state.pki)
+      const [begun, ...later] = await roundsFor(target)
+      const first = await enter(begun, state)
       if (does === 'restore') {
         step()
         stored = new Set(backup.stored)
         servers.fill(await providersFor(first, state))
       }
       await restart(first)
-      for (let next = await nextPhase(target, rewrite); next; next = await nextPhase(target, rewrite)) await restart(next.cluster)
+      for (const round of later) {
+        if (round.preparations.length > 0) await rewrite()
+        await restart(await enter(round, state))
+      }
     }
     for (const { does, killedAfter } of commands) {
       left = killedAfter
@@ -93,21 +105,26 @@ it('every API server can read every Secret, wherever commands are killed', async
 
 it('a new cluster encrypts from its first start', async () => {
   const target = { cluster: hardened, state: newState({ served: false }) }
-  await beginEncryption(target)
+  const [first, ...later] = await roundsFor(target)
+  await enter(first, target.state)
   expect(await providersFor(hardened, target.state)).toEqual([expect.stringMatching(/=$/), 'plain'])
-  expect(await nextPhase(target, () => Promise.reject(new Error('nothing to write again')))).toBeUndefined()
+  expect(later).toEqual([])
 })
 
 it('a switch that failed in its first phase is undone without applying the profile again', async () => {
   const state = newState()
-  await beginEncryption({ cluster: hardened, state })
-  expect(await beginEncryption({ cluster: open, state })).toBe(open)
+  await enter((await roundsFor({ cluster: hardened, state }))[0], state)
+  expect((await roundsFor({ cluster: open, state })).map(({ cluster }) => cluster)).toEqual([open])
 })
 
-it('a plan names the later phases, and creates no key', async () => {
+it('all rounds are known before the first key is stored', async () => {
   const state = newState()
-  const { steps } = await withEncryptionSteps({ stages: [], steps: [] }, { cluster: hardened, state })
-  expect(steps.map(({ id }) => id)).toEqual(['secrets/write', 'secrets/rewrite'])
+  const rounds = await roundsFor({ cluster: hardened, state })
+  expect(rounds.map(({ preparations = [] }) => preparations.flatMap((prepare) => Object.keys(prepare().work)))).toEqual([
+    [],
+    [],
+    ['secrets/rewrite'],
+  ])
   expect(await readEncryption(state.pki)).toBeUndefined()
 })
 

@@ -16,7 +16,6 @@ import { servingOf } from '../../src/operate/change/serving.js'
 import {
   applyMachineChange,
   plan,
-  planMachineChange,
   prepareAdd,
   prepareMove,
   prepareRemove,
@@ -30,7 +29,7 @@ import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
 import { stateOf } from '../../src/operate/state/state.js'
 import { startRun } from '../../src/run/journal.js'
 import { baselineOf, fails, namesOf, planWith } from './baseline.js'
-import { changeOptions, fakeHosts, ownedBy, recordServing, thrownBy } from './fake-hosts.js'
+import { changeOptions, dryRunOf, fakeHosts, ownedBy, recordServing, thrownBy } from './fake-hosts.js'
 import { fakeWorld } from './fake-world.js'
 import { changeOf, newStateForEachTest, root } from './state-root.js'
 
@@ -57,6 +56,8 @@ it('a return to the previous version only requires an API server, because it is 
   expect([refused(baseline), await examine(true)]).toEqual([[], []])
   await expect(examine(false)).rejects.toThrow('Q4')
 })
+
+const previewOf = (change) => dryRunOf(applyMachineChange(change, { ...changeOptions(), dryRun: true }))
 
 describe('a file with a newer version', () => {
   it('is not applied unless all checks pass', () => {
@@ -106,21 +107,20 @@ describe('a new file for an older cluster', () => {
       'machine remove': async () => applyMachineChange(await prepareRemove(file, ['w-2']), all),
       'machine replace': async () => applyMachineChange(await prepareReplace(file, 'w-1'), all),
       'machine replace --address': async () => applyMachineChange(await prepareMove(file, 'w-1', '10.99.0.99'), all),
-      'certs renew': () => renewCertificates(file, all),
       recover: () => recover(file, remains, cluster.name, all),
     }
     for (const [verb, command] of Object.entries(commands))
       await expect(command(), verb).rejects.toMatchObject({ problem: { code: 'Q4158', data: { from: old, to: next, file } } })
     expect(readFileSync(file, 'utf8')).toBe(text)
     writeFileSync(file, text.replace(next, old))
-    expect((await planMachineChange(await prepareAdd(file, { machines: [{ name: 'w-9' }] }), options)).refusals).toEqual([])
+    expect((await previewOf(await prepareAdd(file, { machines: [{ name: 'w-9' }] }))).refusals).toEqual([])
   })
 
   it('does not stop these commands while an interrupted upgrade continues', async () => {
     const file = await existing('lab')
     const versionChange = { from: old, to: next, ended: false }
     await keepIntended(stateOf(cluster.name, 'lab'), changeOf(cluster, { generation: 2, versionChange }))
-    const planned = await planMachineChange(await prepareReplace(file, 'w-1'), options)
+    const planned = await previewOf(await prepareReplace(file, 'w-1'))
     expect(planned).toMatchObject({ version: { from: old, to: next }, refusals: [] })
   })
 

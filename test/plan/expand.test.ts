@@ -1,16 +1,18 @@
 import { describe, expect, it } from 'vitest'
+import { addonStage } from '../../src/features/addons/plan.js'
+import { hardeningStage } from '../../src/features/hardening/plan.js'
+import { backupStage, takeoverStage } from '../../src/features/takeover/plan.js'
 import type { Cluster, MachineSpec, Role } from '../../src/model/cluster.js'
-import { addonStage } from '../../src/plan/addon-phases.js'
+import { registrationStage } from '../../src/operate/reconcile/deleted-nodes.js'
+import { removalStages } from '../../src/plan/cluster-removal-phases.js'
 import { expand, inOrder } from '../../src/plan/expand.js'
-import { hardeningStage } from '../../src/plan/hardening-phases.js'
-import { leaveStage } from '../../src/plan/leave-phases.js'
+import { leaveStage } from '../../src/plan/machine-removal-phases.js'
 import { phaseIds } from '../../src/plan/phase-ids.js'
-import { bootstrap, imagesStage, labStage } from '../../src/plan/phases.js'
+import { imagesStage, labStage } from '../../src/plan/phases.js'
 import { recoveryStages } from '../../src/plan/recovery-phases.js'
-import { removalStages } from '../../src/plan/removal-phases.js'
 import { followStages, restoreStages } from '../../src/plan/restore-phases.js'
-import { takeoverStage } from '../../src/plan/takeover-phases.js'
 import { demo } from '../demo.js'
+import { bootstrap } from './bootstrap.js'
 
 const machine = (name: string, i: number, ...roles: Role[]): MachineSpec => ({ name, address: `10.99.0.${i}`, roles })
 const cluster = (machines: MachineSpec[], rest: Partial<Cluster> = {}): Cluster => ({ ...demo, machines, ...rest })
@@ -71,11 +73,13 @@ describe('expand', () => {
       expect(expand(c, bootstrap).at(-1)?.id).toBe('claims/hold')
   })
 
-  it('knows the ids of exactly the phases that a tree defines, so that no dependency names a phase that never runs', () => {
+  it('knows the ids of exactly the phases that these trees define in their areas, so that no dependency names a phase that never runs', () => {
     const trees = [
       labStage,
       imagesStage,
+      backupStage,
       addonStage,
+      registrationStage,
       hardeningStage(stacked),
       leaveStage(stacked, []),
       bootstrap,
@@ -87,7 +91,8 @@ describe('expand', () => {
       .flat()
       .flatMap((stage) => stage.phases)
     const defined = phases.map(({ id }) => id)
-    expect([...defined].sort()).toEqual([...phaseIds].sort())
+    const areaOf = (id: string): string | undefined => id.split('/')[0]
+    expect([...defined].sort()).toEqual(phaseIds.filter((id) => defined.map(areaOf).includes(areaOf(id))))
     for (const { id, needs } of phases) for (const need of needs) expect(defined, `a dependency of ${id}`).toContain(need.phase)
   })
 

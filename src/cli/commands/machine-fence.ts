@@ -1,3 +1,4 @@
+import { dryRunFlag } from '../apply-result.js'
 import { askName, yesFlag } from '../ask-name.js'
 import { clusterFile, fileArgument, machineArgument } from '../cluster-file.js'
 import { defineCommand } from '../command.js'
@@ -17,6 +18,7 @@ export const machineFence = defineCommand({
   flags: [
     yesFlag,
     outputFlag(['text', 'json', 'yaml', 'events'], 'The pods and volumes that were released, or print events as JSON lines'),
+    dryRunFlag,
   ],
   examples: [
     { run: 'quorate machine fence w-2', why: 'w-2 is dead, and its database does not start elsewhere' },
@@ -39,6 +41,10 @@ export const machineFence = defineCommand({
     const lines = [
       `${machine} is fenced. Released pods: ${released.pods.join(', ') || 'none'}. Detached volumes: ${released.volumes.join(', ') || 'none'}`,
       ...released.waiting.map((pod) => `${pod} cannot start elsewhere, because its volume is on ${machine}`),
+      ...(released.returning ?? []).map(
+        (pod) =>
+          `${pod} tolerates all taints of ${machine}, so its successor can be placed there again and stay Pending. Narrow its tolerations, or run: quorate machine remove ${machine}`,
+      ),
       `When it runs again: quorate machine uncordon ${machine}`,
     ]
     context.out.write(`${lines.join('\n')}\n`)

@@ -2,7 +2,7 @@ import type { CodeEntries } from '../problem.js'
 
 /** Q174 and Q452: flags, files and patches of the control plane and of etcd. */
 export const controlPlaneSettingCodes = {
-  'invalid-flag-file': {
+  'Q1740 invalid-flag-file': {
     title: 'Invalid file for the control plane',
     message: '{path}:{line}:{column}: {reason}',
     remedy: 'correct that file',
@@ -10,15 +10,16 @@ export const controlPlaneSettingCodes = {
 depends. The component checks the rest when it starts. If it fails then, it gets its previous files back.`,
     exit: 2,
   },
-  'unusable-control-plane-setting': {
-    title: 'File or patch cannot be used',
+  'Q1741 unusable-control-plane-setting': {
+    title: 'Flag, file or patch cannot be used',
     message: '{field} cannot be used',
     remedy: '{reason}',
     explain: `Files are copied to /etc/kubernetes/quorate on each control plane, so their names must differ. Patches have the names
-that kubeadm requires, and change only static pods.`,
+that kubeadm requires, and change only static pods. Components of Kubernetes do not start with a feature gate that their
+version no longer has, and the API server does not start with invalid flags for OIDC.`,
     exit: 2,
   },
-  'health-checks-need-anonymous': {
+  'Q1742 health-checks-need-anonymous': {
     title: 'Health checks need anonymous requests',
     message: 'with anonymous-auth=false, no API server would become ready: the kubelet and the load balancers check it without credentials',
     remedy: 'remove the flag, and limit anonymous requests to the health checks: quorate explain Q1742',
@@ -34,7 +35,7 @@ that kubeadm requires, and change only static pods.`,
     - path: /healthz`,
     exit: 2,
   },
-  'unusable-etcd-setting': {
+  'Q1743 unusable-etcd-setting': {
     title: 'Setting of etcd cannot be used',
     message: '{field} cannot be used',
     remedy: '{reason}',
@@ -42,7 +43,7 @@ that kubeadm requires, and change only static pods.`,
 member. So you cannot change these with flags.`,
     exit: 2,
   },
-  'even-members-allowed': {
+  'Q1744 even-members-allowed': {
     title: 'Even number of etcd members',
     message: '{count} etcd members survive the loss of {survives}, the same as {odd}. {cost}',
     remedy: 'use {odd} or {more} machines with the role etcd when you can',
@@ -53,7 +54,7 @@ With two members, the API stops while either is down, also during upgrades and o
 for good, you need quorate recover.`,
     exit: 2,
   },
-  'component-flag-rejected': {
+  'Q4520 component-flag-rejected': {
     title: 'Unknown flag or invalid value',
     message: '{program} rejects this flag: {complaint}',
     remedy: 'correct or remove {field}',
@@ -61,27 +62,14 @@ for good, you need quorate recover.`,
 version that the cluster will run, so a flag that a new version has removed stops the upgrade here.`,
     exit: 2,
   },
-  'etcd-quota-too-small': {
+  'Q4521 etcd-quota-too-small': {
     title: 'etcd quota below the size of the data',
     message: 'its etcd database has {sizeMiB} MiB. With the new quota of {quotaMiB} MiB, etcd would soon reject all writes',
     remedy: 'raise quota-backend-bytes in spec.etcd.extraArgs, or delete objects and run quorate etcd defrag',
     explain: 'A lower quota must leave a fifth of its space free. Without the flag, the quota is 4 GiB.',
     exit: 2,
   },
-  'encryption-change-unsafe': {
-    title: 'Data would become unreadable',
-    message: 'with the new encryption configuration, {reason}',
-    remedy: '{next}',
-    explain: `The first provider of a resource encrypts, and all of them decrypt. Without a configuration, there is only identity.
-API servers restart one after another, so change the provider or key in separate steps, and apply each:
-
-  1. Add the new one after the present one.
-  2. Move the new one to the first place.
-  3. Write all objects again: quorate kubectl get secrets -A -o json | quorate kubectl replace -f -
-  4. Remove the previous one. If only identity is left, you can remove the file.`,
-    exit: 2,
-  },
-  'backup-needs-keys': {
+  'Q4523 backup-needs-keys': {
     title: 'Backup needs other encryption keys',
     message: 'the data of the backup may need {keys}, which {path} does not have',
     remedy: 'add that after the present providers, then run the same command again. {where}',
@@ -89,7 +77,7 @@ API servers restart one after another, so change the provider or key in separate
 so that file must be able to read everything that the former one could.`,
     exit: 2,
   },
-  'etcd-disk-not-mounted': {
+  'Q4524 etcd-disk-not-mounted': {
     title: 'Disk of etcd is not mounted',
     message: 'spec.etcd.ownDisk is set, but no file system is mounted at {folder}',
     remedy:
@@ -98,7 +86,7 @@ so that file must be able to read everything that the former one could.`,
 and the member waits for the disk instead of using the root file system.`,
     exit: 1,
   },
-  'etcd-data-hidden': {
+  'Q4525 etcd-data-hidden': {
     title: 'Data of etcd is hidden by a mount',
     message: 'the disk at {folder} has no data, and hides the data of the member below it',
     remedy:
@@ -107,14 +95,7 @@ and the member waits for the disk instead of using the root file system.`,
 no data. The hidden data is unchanged.`,
     exit: 1,
   },
-  'hosted-files-with-version': {
-    title: 'New files together with a new version',
-    message: 'a hosted control plane cannot get {names} and another version of Kubernetes in one change',
-    remedy: 'apply the file with version {version} first, then change the version',
-    explain: 'The pods get their new version and flags first, so they would not find the files. Nothing was changed.',
-    exit: 2,
-  },
-  'patch-rejected': {
+  'Q4527 patch-rejected': {
     title: 'kubeadm cannot apply a patch',
     message: 'kubeadm cannot apply {path}: {complaint}',
     remedy: 'correct that file',

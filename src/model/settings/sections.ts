@@ -1,13 +1,12 @@
 import type { z } from 'zod'
-import { addonSettings } from './addons.js'
 import { controlPlaneSettings } from './control-plane.js'
 import { egressSettings } from './egress.js'
 import { etcdSettings } from './etcd.js'
 import { keepSettings, machineKeepSettings } from './keep.js'
 import { machineSettings } from './machine.js'
-import { metricsSettings } from './metrics.js'
 import { endpointNameSettings, zoneSubnetSettings } from './names.js'
 import { dnsSettings, machineNodeSettings, nodeSettings } from './nodes.js'
+import { featureSettings } from './of-features.js'
 import { securitySettings } from './security.js'
 import { loadBalancerSettings, networkSettings } from './services.js'
 
@@ -22,8 +21,7 @@ export const sections = {
     ...securitySettings,
     ...egressSettings,
     ...nodeSettings,
-    ...addonSettings,
-    ...metricsSettings,
+    ...featureSettings,
     ...keepSettings,
   },
   endpoint: {

@@ -2,6 +2,7 @@ import type { CheckResult } from '../../model/check.js'
 import type { Plan } from '../../model/plan.js'
 import type { Problem } from '../../model/problem.js'
 import type { VerbOptions } from '../options.js'
+import type { StateDir } from '../state/state.js'
 import type { Context } from './context.js'
 
 /** What the operator asks for. It decides which guards apply. */
@@ -25,19 +26,25 @@ export interface Intent {
   leaving?: readonly string[] | 'any'
   /** How the version of Kubernetes may change. Default: not at all. */
   version?: 'newer' | 'any'
+  /** The command changes only keys, so it must neither complete nor revert another change. */
+  onlyKeys?: boolean
   /** All checks must pass before, on all machines. */
   needsHealth?: boolean
   /** The command deletes data, so the operator must have typed the name of the cluster. */
   confirmation?: { typed: string | undefined }
 }
 
-/** What a command would do. Neither function changes anything. */
+/** What a command would do. No function changes anything. */
 export interface Proposal<Options extends VerbOptions = VerbOptions> {
   intent: Intent
+  /** Gives this computer the keys by which the machines are identified. A preview gives them to a copy of the state. */
+  takeKeys?: (state: StateDir) => Promise<void>
   /** The steps, with their differences and losses. */
   plan?: (context: Context<Options>) => Promise<Plan>
   /** Reasons against the command that only it can find. */
   examine?: (context: Context<Options>) => Promise<Problem[]>
+  /** After the work: warns of differences between the files and the cluster that the command has left alone. */
+  warnOfRest?: ((context: Context<Options>) => Promise<void>) | undefined
 }
 
 /** Result of a change, for its last event. */
@@ -51,8 +58,7 @@ export interface Outcome {
 
 export interface Command<Result, Options extends VerbOptions> extends Proposal<Options> {
   verb: string
-  /** Gives this computer the keys by which the machines are identified. */
-  takeKeys?: () => Promise<void>
-  run: (context: Context<Options>) => Promise<Result>
+  /** `plan` is the one that the guards have seen. Nobody depends on a cluster that never served, so that has none. */
+  run: (context: Context<Options>, plan: Plan | undefined) => Promise<Result>
   outcomeOf: (result: Result) => Outcome
 }

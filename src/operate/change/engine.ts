@@ -1,8 +1,9 @@
 import { plannedOutage } from '../../config/outage/planned.js'
 import type { Cluster } from '../../model/cluster.js'
-import type { Batch, Plan } from '../../model/plan.js'
+import type { Batch, Plan, PlannedStep } from '../../model/plan.js'
 import { ProblemError, problem, problemError } from '../../model/problem.js'
-import { expand, type Slot } from '../../plan/expand.js'
+import { withConsequences } from '../../plan/consequences.js'
+import { type Circumstances, expand, type Slot } from '../../plan/expand.js'
 import type { Stage } from '../../plan/phases.js'
 import { type RolloutBatch, rollOut, withRunningNodes } from '../../plan/rollout.js'
 import { planSteps, type RunOutcome, runSteps } from '../../run/runner.js'
@@ -11,12 +12,13 @@ import { providedBy } from '../../steps/units.js'
 import { bindSteps } from '../../steps/work.js'
 import type { Session } from '../access/session.js'
 import { gateWork } from './claims-work.js'
+import { onlyPlanned } from './only-planned.js'
 import { servingOf } from './serving.js'
 import { withStages } from './stages.js'
 import { withoutGuesses } from './without-guesses.js'
 
 /** Phases and their work. Building a cluster is one tree; replacing a machine or restoring data are others. */
-export interface Tree {
+export interface Tree extends Circumstances {
   stages: readonly Stage[]
   /** Work by phase id. Phases that are not listed use steps/work.ts. */
   work: Readonly<Record<string, StepWork>>
@@ -28,6 +30,7 @@ export interface Tree {
 
 interface Prepared {
   stages: readonly Pick<Stage, 'id' | 'title'>[]
+  slots: readonly Slot[]
   steps: Step[]
   batches: Batch[]
 }
@@ -58,9 +61,9 @@ const runningNodes = async ({ ctx }: Session, slots: readonly Slot[], machines: 
 /** First finds out what the change would interrupt. Only a cluster in service needs an order; otherwise all machines change at once. */
 const prepare = async (session: Session, tree: Tree): Promise<Prepared> => {
   const { cluster, ctx } = session
-  const slots = expand(cluster, tree.stages)
+  const slots = expand(cluster, tree.stages, tree)
   const steps = bind(session, tree, slots)
-  const atOnce = { stages: tree.stages, steps, batches: [] }
+  const atOnce = { stages: tree.stages, slots, steps, batches: [] }
   if (!(await ctx.inService())) return atOnce
   const rolling = new Set(slots.filter((slot) => slot.rollout).map((slot) => slot.id))
   const unseen = new Set<string>()
@@ -95,28 +98,34 @@ const prepare = async (session: Session, tree: Tree): Promise<Prepared> => {
   const judged = withoutMembersOn(serving.movedMembers, cluster)
   return {
     stages: [rolloutStage, ...tree.stages],
+    slots,
     steps: bind(session, tree, ordered.slots, judged),
     batches: ordered.batches.map(described),
   }
 }
 
-/** Returns the missing steps as data, without running them. */
-export const planTree = async (session: Session, tree: Tree): Promise<Plan> => {
-  const { stages, steps, batches } = await prepare(session, tree)
+/** Returns the missing steps as data, without running them. `earlier`: steps of another tree that come first. */
+export const planTree = async (session: Session, tree: Tree, earlier: readonly PlannedStep[] = []): Promise<Plan> => {
+  const { stages, slots, steps, batches } = await prepare(session, tree)
+  const observed = await planSteps(steps)
+  const usesFacts = slots.some(({ rollout }) => rollout)
   return {
     v: 1,
     cluster: session.cluster.name,
     stages: stages.map(({ id, title }) => ({ id, title })),
-    steps: await withoutGuesses(session, await planSteps(steps)),
+    steps: withConsequences(usesFacts ? await withoutGuesses(session, observed) : observed, slots, earlier),
     batches,
   }
 }
 
-/** Runs the missing steps. Throws the problems of all failed steps together (AggregateError), or interrupted after a requested stop. */
-export const runTree = async (session: Session, tree: Tree): Promise<RunOutcome> => {
+/**
+ * Runs the steps that `plan` names. Only the order of the machines is chosen again, because the etcd leader and the virtual IP may have moved. A
+ * cluster that never served has no plan. Throws the problems of all failed steps together (AggregateError), or interrupted after a requested stop.
+ */
+export const runTree = async (session: Session, tree: Tree, plan: Pick<Plan, 'steps'> | undefined): Promise<RunOutcome> => {
   const { emit, signal } = session.ctx
   const prepared = await prepare(session, tree)
-  const { steps } = prepared
+  const steps = plan ? onlyPlanned(prepared.steps, plan) : prepared.steps
   emit({ type: 'steps.planned', steps: steps.length })
   const outcome = await runSteps(steps, {
     emit: withStages(prepared, emit),

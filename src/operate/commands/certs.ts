@@ -9,8 +9,10 @@ import { findTarget, withReader } from '../access/target.js'
 import { change } from '../change/path.js'
 import type { ApplyOptions, VerbOptions } from '../options.js'
 import { applying } from '../reconcile/applying.js'
-import type { ApplyResult } from '../reconcile/reconcile.js'
+import { isHalfApplied, withoutOtherEdits } from '../reconcile/other-edits.js'
 import { renewOldAuthorities } from '../reconcile/renew-old-authorities.js'
+import type { KeyEdit } from '../reconcile/round.js'
+import type { ApplyResult } from '../reconcile/run-round.js'
 
 export interface CertificateRow {
   /** Undefined for the credentials on this computer. */
@@ -67,11 +69,11 @@ export const listCertificates = (file: string | undefined, options: VerbOptions)
  * interruption, the next change of the cluster installs the rest.
  */
 export const renewCertificates = async (file: string | undefined, options: ApplyOptions): Promise<ApplyResult> => {
-  const apply = applying('certs renew', { file })
-  const run: typeof apply.run = async (context) => {
-    await renewOldAuthorities(context.target, lifetimes.warnAuthorityMs, options)
-    await renewLeaves(context.target.state.pki, Date.now())
-    return apply.run(context)
+  const found = await findTarget(file, options.emit)
+  const target = (await isHalfApplied(found)) ? found : await withoutOtherEdits(found, options.emit)
+  const edit: KeyEdit = async (pki, emit) => {
+    await renewOldAuthorities(lifetimes.warnAuthorityMs)(pki, emit)
+    await renewLeaves(pki, Date.now())
   }
-  return change({ ...apply, run }, await findTarget(file, options.emit), options)
+  return change(applying('certs renew', { file }, { inFile: target.cluster, edit }), target, options)
 }

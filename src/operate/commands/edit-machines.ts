@@ -1,20 +1,19 @@
 import { formatAddress, parseAddress, prefixLength } from '../../base/ipv4.js'
-import { withoutMachineKeep } from '../../config/edit-keep.js'
 import { addMachines, type MachineRow, moveMachine, removeMachines } from '../../config/edit-machines.js'
+import { withoutMachineKeep } from '../../features/takeover/config.js'
 import { pick } from '../../machine/ssh-fleet.js'
 import { type Cluster, etcdMachines, type MachineSpec, type Role, workers } from '../../model/cluster.js'
-import type { Plan } from '../../model/plan.js'
 import { type Problem, type ProblemError, problemError } from '../../model/problem.js'
 import { type ProblemName, problemCodes } from '../../model/problem-codes.js'
 import { loadOrDefault } from '../access/load.js'
 import { placeOf, type Target, targetOf } from '../access/place.js'
 import { findTarget } from '../access/target.js'
 import type { Intent } from '../change/command.js'
-import { change, preview } from '../change/path.js'
-import type { ApplyOptions, PlanOptions } from '../options.js'
-import { applying, proposalToApply } from '../reconcile/applying.js'
+import { change } from '../change/path.js'
+import type { ApplyOptions } from '../options.js'
+import { applying } from '../reconcile/applying.js'
 import { formerMachines } from '../reconcile/former-machines.js'
-import type { ApplyResult } from '../reconcile/reconcile.js'
+import type { ApplyResult } from '../reconcile/run-round.js'
 import { type EditedFile, editClusterFile } from './edit-cluster-file.js'
 
 export interface NewMachine {
@@ -37,6 +36,8 @@ export interface MachineChange {
   intent: Pick<Intent, 'file' | 'machines' | 'leaving'>
   /** The cluster after the change. */
   target: Target
+  /** The cluster in the file before the edit. */
+  inFile?: Cluster
   /** Saves the edited cluster file. */
   save?: () => Promise<void>
   /** Machines whose etcd data is permanently lost. */
@@ -147,22 +148,19 @@ export const prepareMove = async (file: string, name: string, address: string): 
 export const prepareReplace = async (file: string | undefined, name: string): Promise<MachineChange> => {
   const target = await findTarget(file, () => {})
   pick(target.cluster.machines, name)
-  return { verb: 'machine replace', intent: { file, machines: [name] }, target, dataLost: [name] }
+  return { verb: 'machine replace', intent: { file, machines: [name] }, target, inFile: target.cluster, dataLost: [name] }
 }
 
-const changeOf = (verb: string, file: string, leaving: readonly string[], { cluster, save }: EditedFile): MachineChange => ({
+const changeOf = (verb: string, file: string, leaving: readonly string[], { cluster, inFile, save }: EditedFile): MachineChange => ({
   verb,
   intent: { file, leaving },
   target: targetOf(cluster, placeOf(cluster)),
+  inFile,
   save,
 })
 
-/** Returns the steps of a change. The file and the cluster stay as they are. */
-export const planMachineChange = ({ intent, target, dataLost }: MachineChange, options: PlanOptions): Promise<Plan> =>
-  preview(proposalToApply(intent, dataLost), target, options)
-
 /** Changes the cluster and measures the outage for clients. */
 export const applyMachineChange = (
-  { verb, intent, target, save, dataLost = [] }: MachineChange,
+  { verb, intent, target, inFile, save, dataLost = [] }: MachineChange,
   options: ApplyOptions,
-): Promise<ApplyResult> => change(applying(verb, intent, { dataLost, measure: true, saveFile: save }), target, options)
+): Promise<ApplyResult> => change(applying(verb, intent, { inFile, dataLost, measure: true, onAccepted: save }), target, options)

@@ -1,36 +1,35 @@
+import { warnOfOtherAddons } from '../../features/addons/operate/differences.js'
 import type { Command, Intent, Proposal } from '../change/command.js'
 import type { ApplyOptions, PlanOptions } from '../options.js'
-import type { BuildOptions } from './build.js'
-import { beginVersionChange } from './change-version.js'
-import { withEncryptionSteps } from './encryption/phases.js'
+import { noteVersionChange } from './change-version.js'
 import { allExaminations, runExaminations } from './examinations.js'
+import { warnOfOtherEdits } from './other-edits.js'
 import { notePinnedClients } from './pinned-clients.js'
-import { planParts } from './plan-parts.js'
-import { type ApplyResult, reconcileParts } from './reconcile.js'
+import { planRounds } from './plan-rounds.js'
+import type { Scope } from './round.js'
+import type { ApplyResult } from './run-round.js'
+import { runRounds } from './run-rounds.js'
 
-/** What applying the file would do. `dataLost`: machines whose etcd data is permanently lost. */
-export const proposalToApply = (intent: Omit<Intent, 'kind'>, dataLost: readonly string[] = []): Proposal<PlanOptions> => ({
+/** What applying the file would do. */
+export const proposalToApply = (intent: Omit<Intent, 'kind'>, scope: Scope = {}): Proposal<PlanOptions> => ({
   intent: { kind: 'apply', ...intent },
-  examine: (context) => runExaminations(allExaminations, context, dataLost),
-  plan: async (context) => withEncryptionSteps(await planParts(context, dataLost), context.target),
+  examine: (context) => {
+    if (scope.inFile) warnOfOtherEdits(context, scope.inFile)
+    return runExaminations(allExaminations, context, scope.dataLost)
+  },
+  plan: (context) => planRounds(context, scope),
+  warnOfRest: scope.addons === 'all' ? undefined : warnOfOtherAddons,
 })
 
 export const outcomeOfApply = ({ changed, checks }: ApplyResult): Pick<ApplyResult, 'changed' | 'checks'> => ({ changed, checks })
 
-/** A command that applies the file. `saveFile` saves the command's edit of it before the first step, so that `apply` continues after an interruption. */
-export const applying = (
-  verb: string,
-  intent: Omit<Intent, 'kind'>,
-  {
-    saveFile,
-    ...build
-  }: Pick<BuildOptions, 'dataLost' | 'measure' | 'requiresAddons'> & { saveFile?: (() => Promise<void>) | undefined } = {},
-): Command<ApplyResult, ApplyOptions> => ({
-  ...proposalToApply(intent, build.dataLost),
+/** A command that applies a cluster. With `onAccepted`, it saves its edit of the file, so that `apply` continues after an interruption. */
+export const applying = (verb: string, intent: Omit<Intent, 'kind'>, scope: Scope = {}): Command<ApplyResult, ApplyOptions> => ({
+  ...proposalToApply(intent, scope),
   verb,
-  run: async (context) => {
-    await beginVersionChange(context)
-    const result = await reconcileParts(context, { ...build, onAccepted: saveFile })
+  run: async (context, plan) => {
+    noteVersionChange(context)
+    const result = await runRounds(context, scope, plan)
     await notePinnedClients(context)
     return result
   },
