@@ -91,9 +91,12 @@ const sequence = Array.from({ length: Math.ceil(length / commands.length) }, () 
   })
 
 const filesOn = async (host: string): Promise<[string, string][]> => {
-  const configuration = "find /etc /var/lib/kubelet/pki /var/lib/kubelet/*.* -type f -exec sha256sum {} + | sed 's/  / /'"
+  const configuration =
+    "find /etc /var/lib/kubelet/pki /var/lib/kubelet/*.* -type f ! -path /etc/hosts -exec sha256sum {} + | sed 's/  / /'"
+  // The marked lines are a copy of /etc/quorate/hosts, which is compared. The others are the owner's.
+  const names = "sed '/^# quorate begin /,/^# quorate end /d' /etc/hosts | sha256sum | sed 's#  -# /etc/hosts#'"
   const programs = "find /usr/local/bin /opt/cni/bin -type f -printf '%s,%T@ %p\\n'"
-  const lines = (await ssh(file, host, `${configuration}; ${programs}`)).trim().split('\n')
+  const lines = (await ssh(file, host, `${configuration}; ${names}; ${programs}`)).trim().split('\n')
   return lines.map((line) => [`${host}:${line.slice(line.indexOf(' ') + 1)}`, `${line.split(' ')[0]}\n`])
 }
 
