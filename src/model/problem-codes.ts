@@ -322,6 +322,7 @@ export const problemCodes = {
   'take-back-failed': 'Q4335',
   'address-leaves-pool': 'Q4336',
   'address-loses-metallb': 'Q4337',
+  'node-worse-with-programs': 'Q4338',
   'flag-rejected': 'Q4351',
   'manifests-taken-back': 'Q4352',
   'manifests-partly-taken-back': 'Q4353',

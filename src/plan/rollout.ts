@@ -70,7 +70,9 @@ const batchesOf = (cluster: Cluster, rollout: Rollout, interrupted: ReadonlySet<
     return parts.map((names) => ({ machines: names, gate }))
   }
   const others = healthy.filter((m) => rollout.by(m) === 'zone')
-  const nodes = inZones(others.filter((m) => !isUnseen(m)))
+  // The first worker changes alone, so that a harmful change reaches only one.
+  const seen = others.filter((m) => !isUnseen(m))
+  const nodes = [...inZones(seen.slice(0, 1)), ...inZones(seen.slice(1))]
   const repairs = machines.filter((m) => serving.impaired.includes(m.name)).map((m) => ({ machines: [m.name], gate: [] }))
   return [...repairs, ...(serving.nodesFirst ? [...nodes, ...withApi] : [...withApi, ...nodes]), ...inZones(others.filter(isUnseen))]
 }

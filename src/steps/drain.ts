@@ -18,6 +18,11 @@ import type { StepWork } from './step.js'
 export const drainedStamp = stampPath('drained')
 const stampContent = 'upgrade\n'
 
+export const markDrained = async (ctx: StepContext, machine: string): Promise<void> => {
+  await ctx.fleet.machine(machine).write([{ path: drainedStamp, content: stampContent, mode: 0o600 }])
+  ctx.learn(machine, { files: { [drainedStamp]: sha256(stampContent) } })
+}
+
 /** Kubernetes does not support another minor version of kubelet under running pods. A patch release leaves them alone. An adopted node is also drained before it gets quorate's containerd and kubelet. */
 export const drainForUpgrade: StepWork = {
   observe: async (ctx, machine) => {
@@ -31,10 +36,8 @@ export const drainForUpgrade: StepWork = {
     return withLosses(ctx, machine, { how: 'upgrade' }, { state: 'todo', reason, interrupts: ['kubelet'] })
   },
   run: async (ctx, machine) => {
-    const target = ctx.fleet.machine(machine)
-    await target.write([{ path: drainedStamp, content: stampContent, mode: 0o600 }])
+    await markDrained(ctx, machine)
     await movePods(ctx, machine, `nodes/drain/${machine}`, { how: 'upgrade' })
-    ctx.learn(machine, { files: { [drainedStamp]: sha256(stampContent) } })
   },
 }
 

@@ -8,7 +8,7 @@ import { drainedStamp } from './drain.js'
 import { recordPath } from './edits/last-written.js'
 import { etcdLog, memberStamp } from './etcd.js'
 import { formerFiles } from './former-files.js'
-import { trialPaths } from './node-trial/record.js'
+import { programsTrialPath, trialPaths } from './node-trial/record.js'
 import { agePath, entryPrograms, installingMark } from './packaged-programs.js'
 import { pendingPath } from './pending.js'
 import { uploadStamp } from './programs.js'
@@ -31,6 +31,7 @@ export const questionsAbout = (files: readonly string[]): MachineQuestions => ({
     adoptedStamp,
     pendingPath,
     ...Object.values(trialPaths),
+    programsTrialPath,
     ...metricsPaths.filter((path) => !files.includes(path)),
   ],
   folders: pullFolders,

@@ -15,7 +15,11 @@ const name = 't-unpinned'
 const { state, ok, run, file, upTwice, killedAt, kubectl, ssh, down } = clusters(name)
 
 describe('a cluster with programs from folders', () => {
-  const machines = [machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']), machine('w-1', 31, ['worker'])]
+  const machines = [
+    machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']),
+    machine('w-1', 31, ['worker']),
+    machine('w-2', 32, ['worker']),
+  ]
   const path = file(name, { kubernetesVersion: versions[0], machines })
   const recordPath = stateOf(name, 'lab', state).cluster
   const recorded = () => JSON.parse(readFileSync(recordPath, 'utf8')).kubernetesDigests
@@ -24,9 +28,11 @@ describe('a cluster with programs from folders', () => {
     const digestIn = (cwd: string) => `sha256:${execFileSync('sh', ['-c', script], { cwd, encoding: 'utf8' }).slice(0, 64)}`
     return Object.fromEntries(wanted.map((version) => [version, digestIn(folders[versions.indexOf(version)])]))
   }
+  const nodes = async (field: string) =>
+    (await kubectl(path, 'get', 'nodes', '-o', `jsonpath={range .items[*]}{.${field}},{end}`)).out.split(',').slice(0, -1)
   const expectRunning = async (version: string): Promise<void> => {
-    const { out } = await kubectl(path, 'get', 'nodes', '-o', 'jsonpath={.items[*].status.nodeInfo.kubeletVersion}')
-    expect(out.trim()).toBe(`${version} ${version}`)
+    expect(await nodes('status.nodeInfo.kubeletVersion')).toEqual([version, version, version])
+    expect(await nodes('spec.unschedulable')).toEqual(['', '', ''])
     expect(JSON.parse((await kubectl(path, 'version', '-o', 'json')).out).serverVersion.gitVersion).toBe(version)
     // Kubelet 1.35 does not start with it.
     expect(await ssh(path, 'cp-1', 'cat /var/lib/kubelet/kubeadm-flags.env')).toMatch(/^(?!.*pod-infra).*--node-ip=/)
@@ -47,9 +53,19 @@ describe('a cluster with programs from folders', () => {
     expect([refused.exit, refused.err]).toEqual([1, expect.stringContaining('Q2016')])
   })
 
+  it('stops an upgrade at a worker on which new pods fail, and cordons it', async () => {
+    const broken = { ...machines[1], kubelet: { config: { clusterDNS: ['127.0.0.9'] } } }
+    file(name, { kubernetesVersion: versions[0], machines: [machines[0], broken, machines[2]] })
+    const { exit, err } = await run(['upgrade', path, '--to', versions[1]])
+    expect([exit, err]).toEqual([1, expect.stringMatching(/Q4338.*new\s+pod\s+does\s+not\s+reach/s)])
+    expect(await nodes('status.nodeInfo.kubeletVersion')).toEqual([versions[1], versions[1], versions[0]])
+    expect(await nodes('spec.unschedulable')).toEqual(['', 'true', ''])
+    file(name, { kubernetesVersion: versions[1], machines })
+  })
+
   it.each(versions.slice(1))('upgrades to %s, also if it is killed between its machines', async (version) => {
     const upgrade = ['upgrade', path, '--to', version.slice(1)]
-    await killedAt(upgrade, started('machines/install/w-1'))
+    await killedAt(upgrade, started('machines/install/w-2'))
     await ok(upgrade)
     await expectRunning(version)
     expect(recorded()).toEqual(digests(versions[versions.indexOf(version) - 1], version))

@@ -119,7 +119,7 @@ describe('a change of a cluster in service', () => {
     expect(batches.map((batch) => batch.machines)).toEqual([['w-1'], ['w-2']])
   })
 
-  it('changes at most a third of the workers at once, with and without zones', () => {
+  it('changes one worker first, then at most a third at once, with and without zones', () => {
     const zone = fc.option(fc.constantFrom('a', 'b', 'c'), { nil: undefined })
     fc.assert(
       fc.property(fc.array(zone, { minLength: 1, maxLength: 30 }), (zones) => {
@@ -133,6 +133,7 @@ describe('a change of a cluster in service', () => {
         const interrupts = new Set(added.map(({ name }) => `machines/install/${name}`))
         const { batches } = rollOut(large, expand(large, bootstrap), { ...nobody, interrupts })
         expect(batches.flatMap((batch) => batch.machines).sort()).toEqual(added.map(({ name }) => name).sort())
+        expect(batches[0]?.machines).toHaveLength(1)
         for (const { machines } of batches) {
           expect(machines.length).toBeLessThanOrEqual(Math.max(1, zones.length / 3))
           expect(new Set(machines.map((name) => zones[Number(name.slice(2))])).size).toBe(1)

@@ -168,7 +168,7 @@ it.each(['boot', 'kubelet', 'Services'])('stops waiting for the %s on the signal
   expect(model.nowMs).toBeLessThan(1000)
 })
 
-it('reboots up to a third of the workers together', () => {
+it('reboots one worker first, then up to a third together', () => {
   const added = Array.from({ length: 9 }, (_, i) => ({ name: `x-${i}`, address: `10.99.1.${i}`, roles: ['worker' as const] }))
   const large = { ...cluster, machines: [...controlPlanes(cluster), ...added] }
   const slots = expand(large, rebootStages(new Set(large.machines.map((one) => one.name))))
@@ -179,7 +179,7 @@ it('reboots up to a third of the workers together', () => {
     newEntry: false,
     movedMembers: [],
   })
-  expect(batches.map((one) => one.machines.length)).toEqual([1, 1, 1, 3, 3, 3])
+  expect(batches.map((one) => one.machines.length)).toEqual([1, 1, 1, 1, 3, 3, 2])
 })
 
 it('reboots machines with the API one at a time, the etcd leader and the holder of the virtual IP last', () => {

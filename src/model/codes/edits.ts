@@ -52,4 +52,17 @@ them, or something else on the machine, such as a full disk or a port in use. Th
 machine.`,
     exit: 1,
   },
+  'Q4338 node-worse-with-programs': {
+    title: 'A node is worse off with its new programs',
+    message: 'the node is worse off than before it got new programs: {reason}',
+    remedy: 'correct the cause and run the same command again; after an upgrade of Kubernetes, you can also run quorate upgrade --back',
+    explain: `A node with a new kubelet, containerd or runc must be able to reboot and to run a new pod, and its applications must be
+ready again. The change has stopped before the next node. Programs are never taken back, and neither is the configuration
+that came with them. The next run tests this node again. With --accept-loss, the applications do not count.
+
+A frequent cause is a setting of the kubelet that was added together with the version. Remove it from the cluster file.
+
+If new pods fail on a worker in an upgrade of Kubernetes, it stays cordoned until they work.`,
+    exit: 1,
+  },
 } satisfies CodeEntries

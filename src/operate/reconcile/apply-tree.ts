@@ -17,7 +17,7 @@ import { backupBeforeVersion } from './change-version.js'
 import { deletedNodes } from './deleted-nodes.js'
 import { type Former, formerMachines, removedMachines } from './former-machines.js'
 import { type LabPart, labMachines } from './lab-machines.js'
-import { nodeTrials } from './node-trials.js'
+import { trialOfPrograms, trialOfSettings } from './node-trials.js'
 import { roundsOfFile } from './parts.js'
 import { isDowngrade } from './possible.js'
 import { renewalIfDue } from './renew-old-authorities.js'
@@ -60,7 +60,8 @@ export const applyTree = async (
     core.hostedControlPlane, // declare its pods
     controlPlanes(session), // start or restart the static pods, wait for an API server
     core.workers, // start the kubelets, allow pods again
-    await nodeTrials(session), // each changed node must work before the next one changes
+    await trialOfSettings(session), // each changed node must work before the next one changes, or gets its previous files back
+    await trialOfPrograms(session, options), // the same in an upgrade, which stops instead
     core.etcdMembers, // promote learners, remove former members
     core.services, // nodes, network plugin, kube-proxy, CoreDNS, the records of kubeadm
     await deletedNodes(session, options), // register them again

@@ -38,7 +38,7 @@ const lasting = <Result>(
 
 const untested = ({ emit, signal }: StepContext, machine: string, what: string, reason: string | undefined): undefined => {
   signal?.throwIfAborted()
-  emit({ type: 'note', level: 'warning', text: `the effect of its new configuration on ${what} is not tested: ${reason}`, machine })
+  emit({ type: 'note', level: 'warning', text: `the effect of the change on ${what} is not tested: ${reason}`, machine })
 }
 
 const bootFailures = async (ctx: StepContext, machine: string): Promise<string[] | undefined> => {
@@ -77,13 +77,13 @@ export const baselineOf = async (ctx: StepContext, machine: string, { withPod }:
 }
 
 /** Would the machine survive its next restart? */
-const harmToBoot = async (ctx: StepContext, machine: string, { boot }: NodeBaseline): Promise<string[]> => {
+export const harmToBoot = async (ctx: StepContext, machine: string, { boot }: NodeBaseline): Promise<string[]> => {
   const known = boot?.map(withoutNumbers)
   return (known && (await bootFailures(ctx, machine))?.filter((finding) => !known.includes(withoutNumbers(finding)))) ?? []
 }
 
 /** Does a new pod start there, resolve names and reach Services? A node whose pods may end may also become full. */
-const harmToNewPods = async (ctx: StepContext, machine: string, { unreached }: NodeBaseline): Promise<string[]> => {
+export const harmToNewPods = async (ctx: StepContext, machine: string, { unreached }: NodeBaseline): Promise<string[]> => {
   if (!unreached) return []
   const known = [...unreached, ...(ctx.acceptLoss ? [podFailures.noRoom] : [])]
   const news = (failures: Failures): string[] => [...failures].flatMap(([key, words]) => (known.includes(key) ? [] : [words]))
@@ -91,7 +91,7 @@ const harmToNewPods = async (ctx: StepContext, machine: string, { unreached }: N
 }
 
 /** Are its applications ready again? */
-const harmToApplications = async (ctx: StepContext, machine: string, { applications = [] }: NodeBaseline): Promise<string[]> => {
+export const harmToApplications = async (ctx: StepContext, machine: string, { applications = [] }: NodeBaseline): Promise<string[]> => {
   if (ctx.acceptLoss || applications.length === 0) return []
   const look = (): Promise<string[]> =>
     askApiServer(

@@ -13,3 +13,6 @@ export interface OpenTrial {
 
 /** By phase. On a control plane, the first configures containerd, and the second the kubelet. */
 export const trialPaths = { 'machines/configure': stampPath('trial-configure'), 'control-plane/start': stampPath('trial-start') } as const
+
+/** Has the `NodeBaseline` from before new programs, until their verdict. */
+export const programsTrialPath = stampPath('trial-programs')

@@ -12,6 +12,7 @@ import { stampPath } from '../stamp.js'
 import { kubeletFiles, unfinished } from '../static-pods/files.js'
 import type { StepWork } from '../step.js'
 import { baselineOf, harmSince } from './effects.js'
+import { close, isOpen, untilJudged, works } from './open.js'
 import type { OpenTrial } from './record.js'
 
 const nodeUnits = ['containerd.service', 'kubelet.service']
@@ -27,17 +28,6 @@ const replacedFiles = async (ctx: StepContext, machine: string, differences: rea
   )
   const read = await Promise.all(files.map(async (file) => ({ ...file, ...(await readVersions(ctx.fleet.machine(machine), file.path)) })))
   return read.filter(({ live }) => live?.replaceAll('\0', '').trim())
-}
-
-/** A node that does not work has nothing to lose. */
-const works = async (ctx: StepContext, machine: string): Promise<boolean> =>
-  (await ctx.facts(machine)).units['kubelet.service'] === 'active' && (await ctx.api(5000)) !== undefined
-
-const isOpen = async (ctx: StepContext, machine: string, path: string): Promise<boolean> => path in (await ctx.facts(machine)).files
-
-const close = async (ctx: StepContext, machine: string, path: string): Promise<void> => {
-  await ctx.fleet.machine(machine).sh(`rm -f ${path}`)
-  ctx.forget(machine)
 }
 
 const isAsBefore = async (ctx: StepContext, machine: string, previous: readonly PreviousFile[]): Promise<boolean> =>
@@ -78,12 +68,7 @@ const giveUp = async (
 export const onTrial = (work: StepWork, path: string): StepWork => {
   const proven = new Set<string>()
   return {
-    observe: async (ctx, machine) => {
-      const seen = await work.observe(ctx, machine)
-      if (seen.state === 'blocked' || !(await isOpen(ctx, machine, path))) return seen
-      const interrupts = [...((seen.state === 'todo' && seen.interrupts) || []), 'kubelet' as const]
-      return { reason: 'the effect of its new configuration is not tested yet', ...seen, state: 'todo', interrupts }
-    },
+    observe: untilJudged(work, path),
     run: async (ctx, machine) => {
       const target = ctx.fleet.machine(machine)
       const { state, differences = [] } = await work.observe(ctx, machine)

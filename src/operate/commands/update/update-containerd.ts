@@ -1,6 +1,9 @@
 import { nodes } from '../../../model/cluster.js'
 import type { MachineFacts } from '../../../model/observed.js'
 import { programUpdate, updateText } from '../../../steps/newer-version.js'
+import { notJudged } from '../../../steps/node-trial/open.js'
+import { beginsTrial, endsTrial } from '../../../steps/node-trial/programs.js'
+import { programsTrialPath } from '../../../steps/node-trial/record.js'
 import { notifyUnit } from '../../../steps/pending.js'
 import { installPrograms } from '../../../steps/programs.js'
 import type { StepWork } from '../../../steps/step.js'
@@ -19,7 +22,13 @@ export const findContainerdUpdate: FindUpdate = async ({ cluster, ctx }, options
     const { versions, unfinished } = programUpdate(programs, facts, bundleVersions)
     return { versions, reason: updateText(versions, unfinished) }
   }
-  const machines = await Promise.all(nodes(cluster).map(async ({ name }) => ({ machine: name, ...see(await ctx.facts(name)) })))
+  const machines = await Promise.all(
+    nodes(cluster).map(async ({ name }) => {
+      const facts = await ctx.facts(name)
+      const { versions, reason } = see(facts)
+      return { machine: name, versions, reason: reason || (programsTrialPath in facts.files ? notJudged : '') }
+    }),
+  )
   const work: StepWork = {
     observe: async (_, machine) => {
       const { reason } = see(await ctx.facts(machine))
@@ -38,6 +47,6 @@ export const findContainerdUpdate: FindUpdate = async ({ cluster, ctx }, options
       const old = machines.filter(({ versions }) => versions.length > 0)
       await Promise.all(old.map(({ machine }) => uploadPrograms(ctx.fleet.machine(machine), bundle, programs)))
     },
-    work,
+    work: endsTrial(beginsTrial(work)),
   }
 }
