@@ -158,7 +158,7 @@ rm -rf /run/systemd/network/*.d/quorate.conf /run/systemd/networkd.conf.d/quorat
 for unit in $units; do rm -f "$etc/$unit"; done
 ! is_ours /etc/etcd/etcd.yaml || rm -f /etc/etcd/etcd.yaml
 ! is_ours /etc/containerd/config.toml || rm -f /etc/containerd/config.toml
-rm -f $etc/*.d/quorate.conf /etc/cni/net.d/10-quorate.conflist
+rm -f $etc/*.d/quorate.conf $etc/kubelet.service.d/quorate-flags.conf /etc/cni/net.d/10-quorate.conflist
 if runs_ours containerd; then
   [ -z "$others" ] || stop_containerd $before/containers
   systemctl disable --quiet containerd.service 2>/dev/null

@@ -74,9 +74,9 @@ const filesLast = (draft: Pick<Claim, 'id' | 'claim'>, areAuthorities: boolean, 
     advice: true,
     judge: (cluster, observed, { certificateFiles = [] }) => {
       const nowMs = Date.parse(observed.at)
-      const findings = nodes(cluster).map(({ name }): Finding => {
+      const findings = nodes(cluster).map(({ name, keep }): Finding => {
         // With kubeadm's defaults, kubelet signs this certificate itself and never renews it, and nobody verifies it.
-        const isUsed = (path: string): boolean => !cluster.observed || !path.endsWith('/kubelet.crt')
+        const isUsed = (path: string): boolean => !(cluster.observed || keep) || !path.endsWith('/kubelet.crt')
         const own = certificateFiles.filter((one) => one.machine === name && one.isAuthority === areAuthorities && isUsed(one.path))
         const [first] = own.sort((a, b) => a.notAfterMs - b.notAfterMs)
         if (!first || !Number.isFinite(first.notAfterMs - nowMs)) return notSeen(name, 'showed no certificate')

@@ -1,15 +1,12 @@
 import { hostAndPort, serverIn } from '../client/kubeconfig.js'
 import { vrrpInstancesOf } from '../doctor/keepalived/instances.js'
-import { addressesOf, apiServersOf, isLoopback, type Known, onlyServerAt, yamlIn } from '../doctor/live/topology.js'
+import { recordedEndpointOf } from '../doctor/live/kubeadm-records.js'
+import { addressesOf, apiServersOf, isLoopback, type Known, onlyServerAt } from '../doctor/live/topology.js'
 import { pacemakerAddressesOn } from '../doctor/pacemaker/hosts.js'
 import { apiProxiesOf } from '../doctor/proxy/api-proxies.js'
 import type { Survey } from '../model/survey.js'
 
 type Entry = { host: string; port: number }
-
-/** kubeadm's ClusterConfiguration. */
-export const kubeadmConfigOf = ({ api }: Known): ReturnType<typeof yamlIn> =>
-  yamlIn(api?.configMaps['kubeadm-config']?.ClusterConfiguration)
 
 /** A virtual IP on a host whose proxy leads to API servers. */
 const balanced = ({ hosts }: Known): Entry[] =>
@@ -23,7 +20,7 @@ const balanced = ({ hosts }: Known): Entry[] =>
   })
 
 /**
- * The address for clients: kubeadm's, or else the most frequent one in kubeconfigs, or else a virtual IP. An address of one API server counts
+ * The address for clients: the most frequent one in kubeconfigs, or else kubeadm's, which can be outdated, or else a virtual IP. An address of one API server counts
  * only if there is no other.
  */
 export const endpointOf = (survey: Known): Survey['endpoint'] => {
@@ -31,9 +28,9 @@ export const endpointOf = (survey: Known): Survey['endpoint'] => {
   const texts = [...hosts.flatMap(({ files }) => files.map(({ text }) => text)), api?.configMaps['kube-proxy']?.['kubeconfig.conf']]
   const used = texts.flatMap((text) => serverIn(text) ?? [])
   const uses = ({ host, port }: Entry): number => used.filter((one) => one.host === host && one.port === port).length
-  const declared = hostAndPort(kubeadmConfigOf(survey)?.controlPlaneEndpoint, 6443)
+  const declared = recordedEndpointOf(survey)
   const servers = apiServersOf(survey).map(({ address, port }) => ({ host: address, port }))
-  const all = [declared ?? [], used.toSorted((a, b) => uses(b) - uses(a)), balanced(survey), hostAndPort(api?.server) ?? []].flat()
+  const all = [[declared ?? [], used].flat().toSorted((a, b) => uses(b) - uses(a)), balanced(survey), hostAndPort(api?.server) ?? []].flat()
   const outside = all.filter(({ host }) => !isLoopback(host) && !addressesOf(survey, host).some(isLoopback))
   const chosen = outside.find((one) => !onlyServerAt(survey, one)) ?? outside[0] ?? servers[0]
   const [address] = chosen ? addressesOf(survey, chosen.host) : []

@@ -1,8 +1,8 @@
 import { instanceOn } from '../doctor/live/balancers.js'
+import { kubeadmConfigOf } from '../doctor/live/kubeadm-records.js'
 import { zoneOf } from '../doctor/live/topology.js'
 import { type MachineSpec, type Role, roles } from '../model/cluster.js'
 import { programOf, type Survey, type SurveyedHost } from '../model/survey.js'
-import { kubeadmConfigOf } from './endpoint.js'
 import { rolesOfNode } from './leads.js'
 
 const rolesOf = (survey: Survey, host: SurveyedHost): Role[] => {

@@ -5,13 +5,13 @@ import { examine } from '../doctor/examine.js'
 import type { Finding } from '../doctor/finding.js'
 import { otherUsesOf } from '../doctor/keepalived/other-uses.js'
 import { instanceOn, proxyOn } from '../doctor/live/balancers.js'
+import { kubeadmConfigOf } from '../doctor/live/kubeadm-records.js'
 import { dnsPodsOf } from '../doctor/live/placement.js'
 import { addressesOf, apiServerOn, apiServersOf } from '../doctor/live/topology.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { Observation, ObservedFinding, ObservedMachine, ObservedProxy, StartedBy } from '../model/observation.js'
 import { hasAddress, programOf, type Survey, type SurveyedHost, type SurveyedProcess } from '../model/survey.js'
 import { etcdFilesOn } from './credentials.js'
-import { kubeadmConfigOf } from './endpoint.js'
 import { machinesOf } from './machines.js'
 import { timingIn } from './timing.js'
 
@@ -108,9 +108,9 @@ const networkOf = (survey: Survey): Cluster['network'] => {
     .flat()
     .find((one) => one.startsWith(`${host?.live?.address}/`) && parseCidr(one))
   return {
-    podSubnet: subnetIn(podSubnet, host && programOf(host, 'kube-controller-manager')?.flags['cluster-cidr']) ?? defaults.podSubnet,
+    podSubnet: subnetIn(host && programOf(host, 'kube-controller-manager')?.flags['cluster-cidr'], podSubnet) ?? defaults.podSubnet,
     serviceSubnet:
-      subnetIn(serviceSubnet, host && programOf(host, 'kube-apiserver')?.flags['service-cluster-ip-range']) ?? defaults.serviceSubnet,
+      subnetIn(host && programOf(host, 'kube-apiserver')?.flags['service-cluster-ip-range'], serviceSubnet) ?? defaults.serviceSubnet,
     machineSubnet: own ? `${addressAt(own, 0)}/${own.split('/')[1]}` : '0.0.0.0/0',
     dnsDomain: String(dnsDomain),
     plugin: { kind: 'none' },

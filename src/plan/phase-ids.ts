@@ -65,6 +65,7 @@ export const phaseIds = [
   'takeover/backup',
   'takeover/balancers',
   'takeover/files',
+  'takeover/flags',
   'takeover/names',
   'takeover/pods',
   'takeover/proxy-rules',

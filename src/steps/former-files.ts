@@ -3,6 +3,7 @@ import { libexec } from '../model/managed-file.js'
 import type { MachineFacts } from '../model/observed.js'
 import { apiGateUnit } from '../render/api-health-gate.js'
 import { etcdGateUnit } from '../render/etcd-health-gate.js'
+import { adoptedStamp } from './stamp.js'
 
 /** Units of earlier versions, and their successors. */
 const formerUnits: readonly (readonly [former: string, successor: string])[] = [
@@ -22,7 +23,9 @@ const formerPaths = [
 /** All files that earlier versions of quorate wrote and that are no longer used. */
 export const formerFiles = [...formerUnits.map(([unit]) => `/etc/systemd/system/${unit}`), ...formerPaths]
 
-export const hasFormerFiles = ({ files }: MachineFacts): boolean => formerFiles.some((path) => files[path] !== undefined)
+/** On an adopted machine, a file with such a name is its owner's. For example, kube-vip often mounts super-admin.conf. */
+export const hasFormerFiles = ({ files }: MachineFacts): boolean =>
+  files[adoptedStamp] === undefined && formerFiles.some((path) => files[path] !== undefined)
 
 /** Replaces former units with their successors and removes their files. Can be repeated. */
 export const removeFormerFiles = guestScript('install/remove-former-files.sh', {

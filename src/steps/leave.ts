@@ -29,7 +29,7 @@ export interface Leaving {
   /** Access to these machines. The fleet of the new cluster file does not include them. */
   fleet: Fleet
   /** Stops and removes all parts of the cluster on a machine. */
-  remove: (machine: string) => Promise<void>
+  remove: (machine: string, ctx: StepContext) => Promise<void>
   /** False if a machine is gone for good. It is asked several times, because one late answer does not mean that. */
   responds: (machine: string) => Promise<boolean>
   /** Whether a machine still has parts of the cluster. False if it does not respond. */
@@ -174,7 +174,7 @@ export const leaveWork = (leaving: Leaving): Record<string, StepWork> => {
         return done
       },
       run: async (ctx, name) => {
-        if (await isPart(name)) await remove(name)
+        if (await isPart(name)) await remove(name, ctx)
         else if (!(await responds(name)))
           ctx.emit({
             type: 'warned',

@@ -99,6 +99,18 @@ describe('the cluster file for a cluster of kubeadm', () => {
     expect(spec.network.nodePortRange).toBe('20000-22767')
   })
 
+  it('has what runs after years of changes, and names what disagrees', () => {
+    const it = kubeadmCluster(3)
+    for (const n of [1, 2, 3]) it.replaceFlag('etcd', 'listen-metrics-urls', `http://127.0.0.1:2381,http://10.99.0.2${n}:2381`, `cp-${n}`)
+    it.node('w-1').status.nodeInfo.kubeletVersion = 'v1.34.1'
+    it.node('cp-2').status.addresses = [{ type: 'InternalIP', address: '10.0.2.15' }]
+    it.survey.api.configMaps['kubeadm-config'].ClusterConfiguration += '\ncontrolPlaneEndpoint: 10.99.0.11:6443\n'
+    const { spec, notes } = adopted(it.survey)
+    expect([spec.metrics, spec.etcd ?? {}, spec.endpoint.address]).toEqual([{ enabled: true }, {}, '10.99.0.21'])
+    expect(notes).toContain('cp-2 gets the InternalIP 10.99.0.22, instead of 10.0.2.15')
+    expect(notes).toContain('controlPlaneEndpoint 10.99.0.11:6443, but the cluster uses 10.99.0.21:6443')
+  })
+
   it('copies the files that flags name, and keeps secrets apart', () => {
     const it = kubeadmCluster(3)
     const policy = 'apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n'

@@ -32,7 +32,8 @@ export const changesOutside = (isAllowed: (name: string) => boolean, before: Sna
   })
 
 /** What quorate notes about its own objects, and what it stores for kubeadm. */
-export const ownRecords = /^\w+ kube-(system|public)\/(quorate-written(-kubeadm)?|quorate-addons-built-in|kubeadm-config|kubelet-config|cluster-info)$/
+export const ownRecords =
+  /^\w+ kube-(system|public)\/(quorate-written(-kubeadm)?|quorate-addons-built-in|kubeadm-config|kubelet-config|cluster-info)$/
 
 /** What quorate and helm note about the add-ons of `addonFiles`. */
 export const addonRecords = /^Secret (kube-system\/quorate-addons-(manifests|charts)|extras\/sh\.helm\.release\.v1\.till\.v\d+)$/

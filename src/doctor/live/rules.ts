@@ -2,6 +2,7 @@ import type { Rule } from '../program.js'
 import { certificateEnds, certificateLacksName } from './certificates.js'
 import { nodeHasVirtualIp, oneLoadBalancer, virtualIpHolders } from './endpoint.js'
 import { keysDiffer } from './keys.js'
+import { outdatedEndpointRecord } from './kubeadm-records.js'
 import { pinnedComponent, pinnedUser } from './pinned.js'
 import { dnsOnOneNode, quorumInOneZone, tooFewControlPlanes } from './placement.js'
 import { notRunning } from './services.js'
@@ -15,6 +16,7 @@ export const liveRules: readonly Rule[] = [
   pinnedComponent,
   pinnedUser,
   oneLoadBalancer,
+  outdatedEndpointRecord,
   virtualIpHolders,
   nodeHasVirtualIp,
   certificateEnds,

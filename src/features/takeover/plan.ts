@@ -42,12 +42,19 @@ export const takeoverStage = ({ machines, changesProxyMode, releasesPort, rename
         applies: (cluster) => isOpen() && hasVirtualIp(cluster),
         risk: 'failover',
       }),
+      phase(
+        'takeover/flags',
+        'its kubelet has only the flags of the cluster file',
+        (cluster) => nodes(cluster).filter(({ name }) => machines.includes(name)),
+        [same('machines/configure'), same('control-plane/start'), same('worker/start')],
+        { rollout: oneByOne },
+      ),
       // After the load balancer of the machine, through which its kubelet may report.
       phase(
         'takeover/pods',
         'its pods are Ready again',
         (cluster) => nodes(cluster).filter(({ name }) => machines.includes(name)),
-        [same('machines/configure'), same('balancer/start'), same('control-plane/start'), same('worker/start')],
+        [same('takeover/flags'), same('balancer/start')],
         { awaits: true, rollout: oneByOne },
       ),
       phase('takeover/proxy-rules', 'has no rules of the former mode of kube-proxy', nodes, [all('cluster/objects')], {

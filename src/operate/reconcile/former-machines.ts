@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { reasonOf } from '../../base/reason.js'
+import { warnOfEtcdCopies } from '../../features/takeover/steps/etcd-copies.js'
 import type { Machine } from '../../machine/machine.js'
 import { goneAfterMs, respondsEventually } from '../../machine/responds.js'
 import { isRefusal } from '../../machine/ssh-errors.js'
@@ -94,7 +95,10 @@ const leavingOf = ({ machines, target, responds }: Former): Leaving => {
       const [own, owner] = await Promise.all([ownAuthorities(target), ownerOf(fleet.machine(name))])
       return owner.authority !== undefined && own.includes(owner.authority)
     },
-    remove: async (name) => removeCluster(fleet.machine(name), await ownAuthorities(target)),
+    remove: async (name, ctx) => {
+      await warnOfEtcdCopies(ctx, fleet.machine(name))
+      await removeCluster(fleet.machine(name), await ownAuthorities(target))
+    },
   }
 }
 

@@ -46,10 +46,9 @@ export const setAsideObjects = async (
   ctx: StepContext,
   reviews: readonly { live: KubernetesObject | undefined; edits: readonly Edit[] }[],
 ): Promise<void> => {
-  requireOverwrite(
-    ctx,
-    reviews.flatMap(({ edits }) => edits),
-  )
+  const edits = reviews.flatMap((review) => review.edits)
+  // The edits in a backup appear only after the data was replaced, when a refusal would leave the cluster half restored.
+  if (edits.some(({ kept }) => !kept) && (await ctx.inService())) requireOverwrite(ctx, edits)
   const objects = reviews.flatMap(({ live, edits }) => (live && edits.some(({ kept }) => !kept) ? [live] : []))
   const files = objects.map((object) => ({ path: `/objects/${keyOf(object).replace(' ', '/')}.yaml`, content: objectText(object) }))
   await setAsideInCluster(ctx, objects.map(nameOf), files)

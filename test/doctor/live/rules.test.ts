@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
 import { certificatesIn } from '../../../src/discover/certificates.js'
+import { endpointOf } from '../../../src/discover/endpoint.js'
 import { examine } from '../../../src/doctor/examine.js'
 import { liveRules } from '../../../src/doctor/live/rules.js'
 import { TestAuthority } from '../../client/support/certificates.js'
@@ -18,6 +19,10 @@ const without = (survey, ...names) => {
   survey.hosts = survey.hosts.filter(({ name }) => !names.includes(name))
   survey.api.nodes = survey.api.nodes.filter(({ metadata }) => !names.includes(metadata.name))
   survey.api.pods = survey.api.pods.filter(({ spec }) => !names.includes(spec.nodeName))
+}
+const record = (survey, endpoint) => {
+  survey.api.configMaps['kubeadm-config'] = { ClusterConfiguration: `controlPlaneEndpoint: ${endpoint}` }
+  survey.endpoint = endpointOf(survey)
 }
 const first = kubeconfig(`${ip(21)}:6443`)
 const otherKeys = { '/pki/sa.key': 'other', '/pki/sa.pub': 'other' }
@@ -101,6 +106,8 @@ const cases: Record<string, [(survey) => unknown, ...string[]]> = {
     },
     'error one-load-balancer lb-1',
   ],
+  'kubeadm has recorded the endpoint in use': [(s) => record(s, ip(10))],
+  'kubeadm has recorded a former endpoint': [(s) => record(s, `${ip(11)}:6443`), 'warning outdated-endpoint-record'],
   'a node has the virtual IP': [
     (s) => Object.assign(s.api.nodes[3].status.addresses[0], { address: ip(10) }),
     'warning node-has-virtual-ip w-1',

@@ -44,7 +44,7 @@ const without = (all: Mapping = {}, common: Mapping): Mapping => Object.fromEntr
 export const describeCluster = (survey: Survey, { name, folders, keepBalancers = false }: Wishes): Described => {
   const draft: Draft = { survey, hosts: hostsOf(survey), folders, obstacles: [], notes: [], files: [] }
   const kubernetesVersion = checkFoundation(draft)
-  const { network, nodePortRange, controlPlane, etcd, etcdImage, listensEverywhere } = controlPlaneOf(draft, name)
+  const { network, nodePortRange, controlPlane, etcd, metrics, etcdImage, listensEverywhere } = controlPlaneOf(draft, name)
   const entry = entryOf(draft, network, keepBalancers)
   const { kubeProxy, keep: keptProxy } = kubeProxySettings(draft, network)
   const { dns, keepsCorefile } = dnsSettings(draft, network)
@@ -105,6 +105,7 @@ export const describeCluster = (survey: Survey, { name, folders, keepBalancers =
       kubelet: compact(kubelet),
       kubeProxy,
       dns,
+      metrics,
       cloudProvider: hasCloud ? 'external' : undefined,
       keep: compact({
         kubeProxy: keptProxy,

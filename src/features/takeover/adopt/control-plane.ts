@@ -1,6 +1,6 @@
 import type { Mapping } from '../../../base/merge.js'
 import { defaults } from '../../../config/defaults.js'
-import { kubeadmConfigOf } from '../../../discover/endpoint.js'
+import { kubeadmConfigOf } from '../../../doctor/live/kubeadm-records.js'
 import { processOf } from '../../../model/survey.js'
 import { compact, type Draft, hostsWith } from './draft.js'
 import { ownersEtcd, stackedEtcd } from './etcd.js'
@@ -9,6 +9,7 @@ import type { StaticPod } from './kubeadm-defaults.js'
 import { kubeletConfigOf } from './kubelet.js'
 import { flagOf, type Manifest, manifestOn } from './manifest.js'
 import { type Network, networkOf } from './network.js'
+import { offersOwnMetrics } from './pod-flags.js'
 import { podSettings } from './static-pod.js'
 
 export interface ControlPlane {
@@ -17,6 +18,7 @@ export interface ControlPlane {
   /** The sections of the cluster file. */
   controlPlane: Mapping | undefined
   etcd: Mapping
+  metrics: Mapping | undefined
   etcdImage: string | undefined
   /** The machines whose API server listens on all their addresses. */
   listensEverywhere: string[]
@@ -89,6 +91,11 @@ export const controlPlaneOf = (draft: Draft, name: string): ControlPlane => {
     'cluster-name': clusterName === name ? undefined : clusterName,
     'allocate-node-cidrs': flagOf(controllers, 'allocate-node-cidrs') === 'true' ? undefined : 'false',
   })
+  const hasMetrics = members.some(offersOwnMetrics)
+  if (hasMetrics)
+    draft.notes.push(
+      'etcd offers its metrics on the address of its machine. spec.metrics keeps that, and adds the metrics of the machines and of haproxy.',
+    )
   const range = flagOf(apiServers[0], 'service-node-port-range')
   return {
     network,
@@ -108,6 +115,7 @@ export const controlPlaneOf = (draft: Draft, name: string): ControlPlane => {
     etcd: isStacked
       ? { ...compact({ extraArgs: etcd.extraArgs, allowEvenMembers: members.length % 2 === 0 || undefined }) }
       : { external: ownersEtcd(draft, apiServers) },
+    metrics: hasMetrics ? { enabled: true } : undefined,
     etcdImage: isStacked ? stackedEtcd(draft, members) : undefined,
     listensEverywhere: apiServers.filter((one) => flagOf(one, 'bind-address') !== one.host.machine.address).map(({ host }) => host.name),
   }

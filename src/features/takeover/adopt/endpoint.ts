@@ -1,6 +1,7 @@
 import { isIP } from 'node:net'
 import { otherUsesOf } from '../../../doctor/keepalived/other-uses.js'
 import { instanceOn, proxyOn } from '../../../doctor/live/balancers.js'
+import { endpointDisagreement } from '../../../doctor/live/kubeadm-records.js'
 import type { BalancerKind } from '../../../model/cluster.js'
 import { pkiDir } from '../../../model/managed-file.js'
 import { hasAddress, programOf } from '../../../model/survey.js'
@@ -74,6 +75,8 @@ export const entryOf = (draft: Draft, network: Network, keepsBalancers: boolean)
     port,
     extraNames: extraNamesOf(draft, network),
   }) as Entry['endpoint']
+  const disagreement = endpointDisagreement(draft.survey)
+  if (disagreement) draft.notes.push(`${disagreement} This file has the one in use.`)
   const addresses = new Set(draft.hosts.flatMap(({ live }) => live.resolved[host] ?? []))
   if (addresses.size > 1) {
     draft.notes.push(`${host} has several addresses, so it stays yours, and each node gets a proxy of its own to the API servers.`)

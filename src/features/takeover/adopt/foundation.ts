@@ -1,5 +1,6 @@
 import { ownProcessor } from '../../../base/processor.js'
-import { isSupported, supportedVersions } from '../../../config/versions.js'
+import { isSupported, parseVersion, supportedVersions } from '../../../config/versions.js'
+import { nodeAddressOf } from '../../../doctor/live/topology.js'
 import { pacemakerRuns } from '../../../doctor/pacemaker/hosts.js'
 import { pkiDir } from '../../../model/managed-file.js'
 import { processOf, programOf, type Survey, type SurveyedHost } from '../../../model/survey.js'
@@ -97,9 +98,14 @@ export const checkFoundation = (draft: Draft): string => {
         `its container runtime is ${runtimes[runtime] ?? runtime}, and quorate supports only containerd`,
         'migrate the node to containerd',
       )
-    if (kubeletVersion !== version)
+    if (parseVersion(kubeletVersion).minor !== parseVersion(version).minor)
       refuse(`its kubelet has ${kubeletVersion}, and the API server ${version}`, 'complete the upgrade with kubeadm')
     if (!node) continue
+    const address = nodeAddressOf(node)
+    if (address && address !== host.machine.address)
+      draft.notes.push(
+        `The node ${host.name} gets the InternalIP ${host.machine.address}, instead of ${address}. Your network plugin may need a restart there.`,
+      )
     for (const program of ['kubelet', 'containerd', 'etcd'].filter((one) => pacemakerRuns(host, one)))
       refuse(
         `Pacemaker starts and stops its ${program}, which quorate has to restart`,

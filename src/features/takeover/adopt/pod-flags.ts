@@ -1,4 +1,5 @@
 import { hiddenValue } from '../../../model/survey.js'
+import { etcdHealthPort } from '../../../render/etcd.js'
 import { type Draft, isSecret } from './draft.js'
 import { kubeadmFlags, type StaticPod } from './kubeadm-defaults.js'
 import type { Manifest } from './manifest.js'
@@ -15,8 +16,16 @@ const withoutFlag: Readonly<Record<string, string>> = {
 
 const sorted = (value: string): string => value.split(',').sort().join()
 
+/** Whether etcd offers its metrics on the address of its machine, as with `spec.metrics`. */
+export const offersOwnMetrics = ({ host, flags }: Manifest): boolean => {
+  const urls = flags['listen-metrics-urls']?.at(-1)?.split(',') ?? []
+  const [own, loopback] = [host.machine.address, '127.0.0.1'].map((address) => `http://${address}:${etcdHealthPort}`)
+  return urls.some((url) => url === own) && urls.every((url) => url === own || url === loopback)
+}
+
 /** The owner's flags of a static pod, each with all its values. Without those that follow from other fields of the cluster file. */
-export const ownersFlags = (draft: Draft, pod: StaticPod, { host, path, flags }: Manifest, dnsDomain: string): Record<string, string[]> => {
+export const ownersFlags = (draft: Draft, pod: StaticPod, manifest: Manifest, dnsDomain: string): Record<string, string[]> => {
+  const { host, path, flags } = manifest
   const { fixed, free, derived } = kubeadmFlags(pod, host.machine, dnsDomain)
   const refuse = (what: string, next: string): [] => {
     draft.obstacles.push({ machine: host.name, what: `${path} ${what}`, next })
@@ -33,7 +42,7 @@ export const ownersFlags = (draft: Draft, pod: StaticPod, { host, path, flags }:
   })
   const changed = Object.entries(flags).flatMap(([name, values]): [string, string[]][] => {
     const [first = '', wanted] = [values[0], fixed[name]]
-    if (derived.includes(name)) return []
+    if (derived.includes(name) || (name === 'listen-metrics-urls' && offersOwnMetrics(manifest))) return []
     if (values.some((value) => value.includes(hiddenValue) || isSecret(name, value)))
       return refuse(
         `has a secret in --${name}, and a cluster file contains none`,

@@ -10,6 +10,7 @@ import { takeoverStage } from '../plan.js'
 import { listensEverywhere } from '../render.js'
 import { serveNewNames } from '../steps/api-names.js'
 import { takeOverBalancers } from '../steps/balancers.js'
+import { endOwnersKubeletFlags } from '../steps/kubelet-flags.js'
 import { withKubernetesService, withoutSpareSlice } from '../steps/kubernetes-service.js'
 import { setOwnersFilesAside } from '../steps/owners-files.js'
 import { removeFormerProxyRules } from '../steps/proxy-rules.js'
@@ -62,6 +63,7 @@ export const takeoverOfKubeadm = async (session: Session): Promise<Contribution>
       'takeover/names': serveNewNames,
       'takeover/files': setOwnersFilesAside,
       'takeover/balancers': takeOverBalancers,
+      'takeover/flags': pods.noting(endOwnersKubeletFlags),
       'takeover/pods': pods.awaiting,
       'takeover/proxy-rules': removeFormerProxyRules,
     },

@@ -1,0 +1,76 @@
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { beforeAll, expect, it, vi } from 'vitest'
+import { awaitPods } from '../foreign/build.js'
+import { ownersCluster, patience } from '../foreign/owner.js'
+import { bundled } from '../foreign/releases.js'
+
+/** A cluster of kubeadm with what years of use leave behind. Each test needs the one before. */
+const { start, ok, expectUndisturbed, ...on } = ownersCluster('pair', 't-years-old', bundled)
+const file = 'shop.yaml'
+
+const expire = (from: string, key: string, to: string) => `openssl x509 -in ${from} -signkey ${key} -days 0 -out ended && mv ended ${to}`
+const kubeletOf = async (node: string) => JSON.parse(await on.kubectl(`get --raw /api/v1/nodes/${node}/proxy/configz`)).kubeletconfig
+const bursts = () => Promise.all(['cp-1', 'w-1'].map(async (node) => (await kubeletOf(node)).eventBurst))
+const ownersFiles = () => on.sh('cp-1', 'cd /etc/kubernetes; sha256sum super-admin.conf pki/old/* tmp/*/* /etc/default/kubelet')
+const hasMetrics = () => on.sh('w-1', 'curl -sf -m 5 -o /dev/null http://10.99.0.21:2381/metrics')
+let before: string
+
+beforeAll(async () => {
+  await start()
+  await on.kubectl(
+    `-n kube-system get configmap kube-proxy -o yaml | sed 's/metricsBindAddress: ""/metricsBindAddress: 0.0.0.0:10249/' | kubectl replace -f -`,
+  )
+  await on.sh(
+    'w-1',
+    `cd /var/lib/kubelet/pki; ${expire('kubelet.crt', 'kubelet.key', 'kubelet.crt')}
+    rm /etc/default/kubelet; mkdir -p /etc/systemd/system/kubelet.service.d
+    printf '[Service]\\nEnvironment=KUBELET_EXTRA_ARGS=--event-burst=120\\n' > /etc/systemd/system/kubelet.service.d/20-extra.conf
+    systemctl daemon-reload; systemctl restart kubelet`,
+  )
+  await on.sh(
+    'cp-1',
+    `cd /etc/kubernetes; mkdir -p pki/old tmp/kubeadm-backup-etcd-2024; echo data > tmp/kubeadm-backup-etcd-2024/db
+    ${expire('pki/apiserver.crt', 'pki/apiserver.key', 'pki/old/apiserver.crt')}
+    echo KUBELET_EXTRA_ARGS=--event-burst=120 > /etc/default/kubelet; systemctl restart kubelet
+    sed 's#--listen-metrics-urls=.*#&,http://10.99.0.21:2381#' manifests/etcd.yaml > etcd.new; mv etcd.new manifests/etcd.yaml`,
+  )
+  await vi.waitFor(hasMetrics, patience)
+  await awaitPods(on)
+  await vi.waitFor(async () => expect(await bursts()).toEqual([120, 120]), patience)
+  before = await ownersFiles()
+})
+
+it('passes its checks while it is observed', async () => {
+  await ok('adopt', '--observe', 'root@cp-1', '--name', 'shop')
+  await ok('check', 'shop')
+})
+
+it("is taken over with the owner's files and metrics, and then the flags in the cluster file count", async () => {
+  await ok('adopt', 'root@cp-1', '--name', 'shop')
+  const path = join(on.cwd, file)
+  writeFileSync(path, readFileSync(path, 'utf8').replace(/(event-burst: .?)120/, '$1130'))
+  await ok('apply', file)
+  await ok('check', file)
+  expect(await bursts()).toEqual([130, 130])
+  expect(await ownersFiles()).toBe(before)
+  await hasMetrics()
+  await expectUndisturbed()
+  expect(JSON.parse(await ok('apply', file, '-o', 'json'))).toMatchObject({ alreadyUp: true, changes: [] })
+})
+
+it('renews its certificates', async () => {
+  await ok('certs', 'renew', file)
+  expect(await ownersFiles()).toBe(before)
+  await vi.waitFor(expectUndisturbed, patience)
+})
+
+it('goes back to the backup from before the takeover, which has an edit of the owner', async () => {
+  const state = join(on.cwd, 'state')
+  const backup = readdirSync(state, { recursive: true }).find((path) => /before-takeover.*\.age$/.test(path))
+  await on.kubectl('-n shop create configmap later')
+  await ok('restore', join(state, backup), '--yes', 'shop')
+  expect(await on.kubectl('-n shop get configmaps -o name')).not.toContain('later')
+  expect(await on.kubectl('-n kube-system get configmap kube-proxy -o yaml')).toContain('0.0.0.0:10249')
+  await ok('check', file)
+})
