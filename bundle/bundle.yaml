@@ -5,7 +5,7 @@
 
 # Programs built from Go modules. `tool` is the import path, in a module of bundle/MODULE/go.mod. `as` is the name of the program, `output`
 # the name of the file that Go writes if it differs. `of` is the module that determines the version of a main package in this repository.
-# `only` = built only for clusters that use it.
+# `only` = built only for clusters that use it. Such a part replaces a common one with the same programs.
 modules:
 - name: kubernetes
   module: {module}
@@ -77,6 +77,13 @@ modules:
   - { tool: go.universe.tf/metallb/controller, as: metallb-controller, output: controller, version: 0.15.2 }
   - { tool: go.universe.tf/metallb/speaker, as: metallb-speaker, output: speaker, version: 0.15.2 }
 # No release is listed for the following modules, so they are compiled for each source.
+- name: etcd-3.7
+  module: etcd-3.7
+  only: etcd-3.7
+  programs:
+  - { tool: go.etcd.io/etcd/server/v3, as: etcd, output: server, version: 3.7.4 }
+  - { tool: go.etcd.io/etcd/etcdctl/v3, as: etcdctl, version: 3.7.4 }
+  - { tool: go.etcd.io/etcd/etcdutl/v3, as: etcdutl, version: 3.7.4 }
 - name: metrics-server
   module: metrics-server
   only: metrics-server
@@ -150,6 +157,7 @@ images:
 # nft prints protocols by name only if /etc/protocols exists. With numbers, a restarted kube-proxy does not recognise its own rules and deletes them.
 - { reference: "registry.k8s.io/kube-proxy:v{version}", program: kube-proxy, path: /usr/local/bin/kube-proxy, debian: [/usr/sbin/nft, /usr/sbin/conntrack, /etc/protocols, /etc/services] }
 - { reference: "registry.k8s.io/etcd:3.6.16-0", program: etcd, path: /usr/local/bin/etcd, also: [etcdctl, etcdutl] }
+- { reference: "registry.k8s.io/etcd:3.7.4-0", program: etcd, path: /usr/local/bin/etcd, also: [etcdctl, etcdutl], only: etcd-3.7 }
 - { reference: "registry.k8s.io/coredns/coredns:v1.14.7", program: coredns, path: /coredns, entrypoint: [/coredns] }
 # The program is in src/bundle/pause.ts and has no version. With the official name, containerd can pull a replacement if the image is deleted.
 - { reference: "registry.k8s.io/pause:3.10.2", program: pause, path: /pause, entrypoint: [/pause], user: "65535:65535" }

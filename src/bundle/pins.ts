@@ -134,21 +134,31 @@ const readCommon = (): Pins => {
 export const installedPrograms = (): string[] =>
   Object.entries(readCommon().install).flatMap(([folder, names]) => names.map((name) => `${folder}/${name}`))
 
-/** Version of a program that is not part of Kubernetes. */
-export const versionOfProgram = (name: 'etcd' | 'coredns'): string | undefined =>
-  readCommon()
+const commonWith = (part: string | undefined): Pins => select(readCommon(), { optional: part ? [part] : [] })
+
+/** Version of a program that is not part of Kubernetes, in a bundle with this optional part. */
+export const versionOfProgram = (name: 'etcd' | 'coredns', part?: string): string | undefined =>
+  commonWith(part)
     .modules.flatMap((one) => one.programs)
     .find((one) => one.as === name)?.version
 
-/** The image of a program that is not part of Kubernetes. */
-export const imageOfProgram = (name: 'etcd' | 'coredns'): { reference: string; tag: string } => {
-  const reference = readCommon().images.find((one) => one.program === name)?.reference
+/** The same for its image. */
+export const imageOfProgram = (name: 'etcd' | 'coredns', part?: string): { reference: string; tag: string } => {
+  const reference = commonWith(part).images.find((one) => one.program === name)?.reference
   if (!reference) throw new Error(`the bundle has no image of ${name}`)
   return { reference, tag: reference.slice(reference.lastIndexOf(':') + 1) }
 }
 
 /** Selects the parts that this cluster needs. The rest is not compiled. */
 export const select = (pins: Pins, { optional = [] }: Pick<Wanted, 'optional'>): Pins => {
-  const isWanted = ({ only }: { only?: string }): boolean => only === undefined || optional.includes(only)
-  return { ...pins, modules: pins.modules.filter(isWanted), releases: pins.releases.filter(isWanted), images: pins.images.filter(isWanted) }
+  const namesOf = ({ programs }: ModulePin): string[] => programs.map(({ as }) => as)
+  const replaced = pins.modules.filter(({ only }) => only !== undefined && optional.includes(only)).flatMap(namesOf)
+  const isWanted = (only: string | undefined, programs: readonly string[]): boolean =>
+    only === undefined ? !programs.some((name) => replaced.includes(name)) : optional.includes(only)
+  return {
+    ...pins,
+    modules: pins.modules.filter((pin) => isWanted(pin.only, namesOf(pin))),
+    releases: pins.releases.filter((pin) => isWanted(pin.only, pin.programs)),
+    images: pins.images.filter((pin) => isWanted(pin.only, [pin.program])),
+  }
 }

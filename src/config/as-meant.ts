@@ -26,7 +26,7 @@ const fromText = (text: string, schema: z.core.$ZodType): unknown => {
 export const asMeant = (content: unknown, doc: Document): unknown =>
   mapLeaves(wireSchema, content, [], (value, schema, path) => {
     if (typeof value === 'string') return fromText(value, schema)
-    if (!(schema instanceof z.ZodString) || !['number', 'boolean'].includes(typeof value)) return value
+    if (!(schema instanceof z.ZodString || schema instanceof z.ZodEnum) || !['number', 'boolean'].includes(typeof value)) return value
     const node = doc.getIn(path, true)
     return fromText((isScalar(node) ? node.source : undefined) ?? String(value), schema)
   })

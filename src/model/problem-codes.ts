@@ -278,6 +278,7 @@ export const problemCodes = {
   'rotation-unfinished': 'Q4161',
   'former-authority-in-use': 'Q4162',
   'downgrade-adds-control-plane': 'Q4163',
+  'etcd-version-not-possible': 'Q4164',
   'packages-not-updated': 'Q4170',
   'coredns-not-updated': 'Q4171',
   'operating-system-unsupported': 'Q4201',

@@ -4,6 +4,7 @@ export const phaseIds = [
   'addons/built-in',
   'addons/charts',
   'addons/manifests',
+  'backup/etcd',
   'backup/save',
   'balancer/external',
   'balancer/peers',

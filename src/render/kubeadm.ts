@@ -290,7 +290,7 @@ export const etcdPatchPath = `${kubeadmPatchesDir}/etcd+strategic.yaml`
  * The manifest changes with it, so that the member hands over its leadership first and stops after the API server.
  */
 export const renderEtcdPatch = (
-  cluster: Pick<Cluster, 'kubernetesVersion' | 'keep'>,
+  cluster: Pick<Cluster, 'kubernetesVersion' | 'keep' | 'etcd'>,
   { processors = 2 }: Pick<RenderOptions, 'processors'>,
 ): string =>
   stringify({

@@ -275,6 +275,15 @@ describe('the cluster file for a cluster of kubeadm', () => {
     expect(refusals(it.survey)).toEqual([expect.stringContaining('clusterCIDR 172.20.0.0/16')])
   })
 
+  it('keeps the minor version 3.7 of etcd, and refuses a later one', () => {
+    const it = kubeadmCluster()
+    it.survey.etcd[0].version = '3.7.0'
+    const { spec } = adopted(it.survey)
+    expect([spec.etcd, spec.keep.etcdImage]).toEqual([{ version: '3.7' }, undefined])
+    it.survey.etcd[0].version = '3.8.0'
+    expect(refusals(it.survey)).toEqual(['cp-1: it runs etcd 3.8.0, and quorate operates etcd up to 3.7'])
+  })
+
   it('keeps the image of an etcd that is newer than that of quorate', () => {
     const it = kubeadmCluster()
     it.survey.etcd[0].version = '3.6.999'

@@ -10,7 +10,7 @@ import { contentKey } from '../../src/bundle/ready.js'
 import { parseReference } from '../../src/bundle/registry.js'
 import { filled, mirrored } from '../../src/bundle/release-url.js'
 import { sameProgramsAs } from '../../src/bundle/same-programs.js'
-import { wantedBy } from '../../src/bundle/wanted.js'
+import { optionalNames, wantedBy } from '../../src/bundle/wanted.js'
 import { knownVersions } from '../../src/config/versions.js'
 import { builtInAddons } from '../../src/features/addons/render/built-in.js'
 import { pauseImage } from '../../src/render/containerd.js'
@@ -21,7 +21,7 @@ import { stacked } from '../render/clusters.js'
 const compiledOnly = ['metrics-server', 'local-path-provisioner', 'kube-network-policies']
 
 describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
-  const pins = await readPins(version)
+  const pins = select(await readPins(version), { optional: optionalNames.filter((name) => name !== 'etcd-3.7') })
   const built = pins.modules.flatMap((m) => m.programs.map((p) => p.as))
 
   it('contain each program once, and the same ones for both sources', () => {
@@ -153,4 +153,14 @@ describe('addresses of releases', () => {
     })
     expect(() => parseReference('agnhost')).toThrow('not an image reference')
   })
+})
+
+it('another minor version of etcd replaces the programs and the image of the common one', async () => {
+  const pins = select(await readPins(knownVersions[0]), { optional: ['etcd-3.7'] })
+  const { etcd, etcdctl, etcdutl } = programVersions(pins)
+  expect([etcd, etcdctl, etcdutl]).toEqual([expect.stringMatching(/^v3\.7\./), etcd, etcd])
+  expect(pins.modules.filter(({ name }) => name.startsWith('etcd'))).toHaveLength(1)
+  expect(pins.releases.filter(({ programs }) => programs.includes('etcd'))).toEqual([])
+  expect(pins.images.filter(({ program }) => program === 'etcd')).toMatchObject([{ reference: `registry.k8s.io/etcd:${etcd.slice(1)}-0` }])
+  expect(await readFile(`${pinsDir}/etcd-3.7/go.mod`, 'utf8')).toContain(`go.etcd.io/etcd/server/v3 ${etcd} `)
 })

@@ -5,9 +5,10 @@ import { parseDocument } from 'yaml'
 import { watchHolders } from '../foreign/holders.js'
 import { virtualIp } from '../foreign/hosts.js'
 import { ownersCluster, patience } from '../foreign/owner.js'
+import { withDefaultEtcd } from '../foreign/releases.js'
 
-/** One control plane from `kubeadm init` without --control-plane-endpoint. kubeadm itself cannot add others to it. */
-const { start, run, ok, expectUndisturbed, ...on } = ownersCluster('single', 't-one-into-three')
+/** One control plane from `kubeadm init` with its defaults: etcd 3.7, and no --control-plane-endpoint. kubeadm itself cannot add others to it. */
+const { start, run, ok, expectUndisturbed, ...on } = ownersCluster('single', 't-one-into-three', withDefaultEtcd)
 const file = join(on.cwd, 'shop.yaml')
 const controlPlanes = ['cp-1', 'cp-2', 'cp-3']
 
@@ -33,6 +34,7 @@ it('turns one control plane without an endpoint into three', async () => {
   expect(holders.at(-1)).toMatch(/^cp-\d$/)
   expect(holders.filter((names) => names.includes('+'))).toEqual([])
   await expectUndisturbed()
+  for (const name of controlPlanes) expect(await on.sh(name, '/proc/$(pgrep -x etcd)/exe --version')).toContain('Version: 3.7.')
   expect(JSON.parse(await ok('apply', file, '-o', 'json'))).toMatchObject({ changed: 0 })
 })
 

@@ -36,6 +36,12 @@ beforeAll(async () => {
     sed 's#--listen-metrics-urls=.*#&,http://10.99.0.21:2381#' manifests/etcd.yaml > etcd.new; mv etcd.new manifests/etcd.yaml`,
   )
   await vi.waitFor(hasMetrics, patience)
+  // The controllers end when their only etcd member restarts.
+  const sinceMs = Date.now()
+  for (const name of ['kube-scheduler', 'kube-controller-manager']) {
+    const renewal = async () => Date.parse(await on.kubectl(`-n kube-system get lease ${name} -o jsonpath='{.spec.renewTime}'`))
+    await vi.waitFor(async () => expect(await renewal()).toBeGreaterThan(sinceMs), patience)
+  }
   await awaitPods(on)
   await vi.waitFor(async () => expect(await bursts()).toEqual([120, 120]), patience)
   before = await ownersFiles()
@@ -69,8 +75,11 @@ it('goes back to the backup from before the takeover, which has an edit of the o
   const state = join(on.cwd, 'state')
   const backup = readdirSync(state, { recursive: true }).find((path) => /before-takeover.*\.age$/.test(path))
   await on.kubectl('-n shop create configmap later')
-  await ok('restore', join(state, backup), '--yes', 'shop')
+  const { exit, err } = await on.run(['restore', join(state, backup), '--yes', 'shop'])
+  // The backup is older than spec.metrics.
+  expect([exit, err]).toEqual([0, expect.stringMatching(/differ from the files.*quorate-metrics.*quorate apply/s)])
   expect(await on.kubectl('-n shop get configmaps -o name')).not.toContain('later')
   expect(await on.kubectl('-n kube-system get configmap kube-proxy -o yaml')).toContain('0.0.0.0:10249')
+  await ok('apply', file)
   await ok('check', file)
 })

@@ -13,7 +13,7 @@ const full = initText({ name: 'demo', controlPlanes: 3, workers: 2, balancers: 2
   )
   .replace(
     '  machines:\n',
-    '  virtualRouterId: 7\n  lab: { os: debian-13 }\n  etcd: { extraArgs: {}, ownDisk: true, allowEvenMembers: true }\n  dns: { replicas: 2 }\n  loadBalancer: { addressPool: [10.99.0.200/29] }\n  backup: { folder: /mnt/backups, everyHours: 6, keep: 28, recipients: [age1abc] }\n  ssh: { user: root, port: 22, jump: bastion }\n  machines:\n',
+    '  virtualRouterId: 7\n  lab: { os: debian-13 }\n  etcd: { version: "3.7", extraArgs: {}, ownDisk: true, allowEvenMembers: true }\n  dns: { replicas: 2 }\n  loadBalancer: { addressPool: [10.99.0.200/29] }\n  backup: { folder: /mnt/backups, everyHours: 6, keep: 28, recipients: [age1abc] }\n  ssh: { user: root, port: 22, jump: bastion }\n  machines:\n',
   )
   .replace(
     '  machines:\n',

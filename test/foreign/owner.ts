@@ -71,7 +71,7 @@ export const ownersCluster = (shape: Shape, labName: string, release: Release = 
   }
 
   const start = async (): Promise<void> => {
-    if (release !== bundled)
+    if (release.version !== bundled.version)
       await ends(0, ['bundle', 'build', release.version, '--from', await release.programs(), '--source', 'modules'], { prefix: [] })
     await startCluster(on)
     before = await lasting()

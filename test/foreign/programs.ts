@@ -17,10 +17,12 @@ import type { Release } from './releases.js'
 export const ownersFile = (name: string): string => readFileSync(packageFile(`test/foreign/files/${name}`), 'utf8')
 
 /**
- * The images under the names that kubeadm expects. etcd and CoreDNS are those of the bundle, so they can be newer than their tags say. Like the
+ * The images under the names that kubeadm expects. CoreDNS, and by default etcd, are those of the bundle, so they can be newer than their tags say. Like the
  * official image, that of kube-proxy has iptables and nft.
  */
-const imagesOf = async ({ version, tags }: Release, kubernetes: string, { binaries }: Bundle, rootfs: string): Promise<ImageSpec[]> => {
+const imagesOf = async (release: Release, kubernetes: string, { binaries }: Bundle, rootfs: string): Promise<ImageSpec[]> => {
+  const { version, tags } = release
+  const etcd = (await release.etcd?.()) ?? dirname(binaries.etcd)
   const file = (path: string, source = binaries[basename(path)] ?? '') => ({ path, source, mode: 0o755 })
   const program = (name: string) => file(`/usr/local/bin/${name}`, join(kubernetes, name))
   const debian = async (...paths: string[]) => {
@@ -46,7 +48,10 @@ const imagesOf = async ({ version, tags }: Release, kubernetes: string, { binari
       reference: `registry.k8s.io/kube-proxy:${version}`,
       files: [program('kube-proxy'), ...iptables, ...(await debian(...tools, ...extensions))],
     },
-    { reference: `registry.k8s.io/etcd:${tags.etcd}`, files: ['etcd', 'etcdctl', 'etcdutl'].map((name) => file(`/usr/local/bin/${name}`)) },
+    {
+      reference: `registry.k8s.io/etcd:${tags.etcd}`,
+      files: ['etcd', 'etcdctl', 'etcdutl'].map((name) => file(`/usr/local/bin/${name}`, join(etcd, name))),
+    },
     { reference: `registry.k8s.io/coredns/coredns:${tags.coredns}`, files: [file('/coredns')], entrypoint: ['/coredns'] },
     { reference: `registry.k8s.io/pause:${tags.pause}`, files: [file('/pause')], entrypoint: ['/pause'], user: '65535:65535' },
     {

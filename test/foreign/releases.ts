@@ -4,12 +4,15 @@ import { imageOfProgram } from '../../src/bundle/pins.js'
 import { defaults } from '../../src/config/defaults.js'
 import { pauseImage } from '../../src/render/containerd.js'
 import { kubernetesOfConda } from '../conda.js'
+import { etcdOf } from '../go-programs.js'
 
 /** The Kubernetes that the owner of a cluster has installed. */
 export interface Release {
   version: string
   /** Returns the folder with its programs. */
   programs(): Promise<string>
+  /** Returns the folder with the programs of its etcd. Absent = those of the bundle. */
+  etcd?(): Promise<string>
   /** Of the other images that its kubeadm uses. */
   tags: Record<'etcd' | 'coredns' | 'pause', string>
   /** Further lines of the ClusterConfiguration. */
@@ -37,4 +40,12 @@ export const bundled: Release = {
   },
   tags,
   settings: [`etcd: { local: { imageTag: ${tags.etcd} } }`, `dns: { imageTag: ${tags.coredns} }`],
+}
+
+/** The same with the etcd that its kubeadm chooses. */
+export const withDefaultEtcd: Release = {
+  ...bundled,
+  etcd: () => etcdOf('3.7.0'),
+  tags: { ...tags, etcd: '3.7.0-0' },
+  settings: [`dns: { imageTag: ${tags.coredns} }`],
 }

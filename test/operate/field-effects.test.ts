@@ -187,6 +187,7 @@ const effects: Record<string, Effect> = {
   'spec.network.plugin': { value: 'routed', text: '/etc/cni/net.d/10-quorate.conflist' },
   'spec.network.plugin.manifest': { value: 'plugin.yaml', text: 'my-plugin' },
   'spec.virtualRouterId': { value: 198, text: 'virtual_router_id 198' },
+  'spec.etcd.version': { value: 3.7, text: 'image: registry.k8s.io/etcd:3.7.' },
   'spec.etcd.ownDisk': { value: true, text: '/var/lib/etcd/.own-disk' },
   'spec.etcd.allowEvenMembers': {
     value: true,

@@ -63,7 +63,7 @@ it('API servers verify the kubelets only after every node has its certificate', 
 })
 
 it('a kept image of etcd counts only while it is newer', () => {
-  const imageWith = (etcdImage) => etcdImageOf({ keep: { etcdImage } }).reference
+  const imageWith = (etcdImage) => etcdImageOf({ keep: { etcdImage }, etcd: {} }).reference
   expect(imageWith('mirror:5000/etcd:3.6.100-0')).toBe('mirror:5000/etcd:3.6.100-0')
   expect(imageWith('mirror:5000/etcd:3.6.2-0')).toBe(imageOfProgram('etcd').reference)
 })

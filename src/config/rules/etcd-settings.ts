@@ -38,7 +38,7 @@ const unusable = (path: string[], reason: string) => ({
 export const etcdFlags: Rule = ({ cluster }) => {
   const { external, extraArgs = {} } = cluster.etcd
   if (external)
-    return (['extraArgs', 'ownDisk'] as const).flatMap((field) =>
+    return (['version', 'extraArgs', 'ownDisk'] as const).flatMap((field) =>
       cluster.etcd[field] ? [unusable(['spec', 'etcd', field], 'quorate does not configure your own etcd; remove the field')] : [],
     )
   const at = ['spec', 'etcd', 'extraArgs']

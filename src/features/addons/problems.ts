@@ -26,10 +26,11 @@ suits your plugin, list its manifest in spec.addons.manifests.`,
     exit: 2,
   },
   'Q2801 addon-needs-go': {
-    title: 'An add-on has to be compiled',
+    title: 'An optional part has to be compiled',
     message: 'quorate compiles {names} from Go modules, and this computer has no Go 1.21 or newer',
-    remedy: 'install Go (https://go.dev/dl/), import a bundle from a computer that has it, or use the chart in spec.addons.charts',
-    explain: `quorate installs only programs whose digests it knows. For these add-ons, it knows those of their sources, and not those
+    remedy:
+      'install Go (https://go.dev/dl/), or import a bundle from a computer that has it; for an add-on, you can also use its chart in spec.addons.charts',
+    explain: `quorate installs only programs whose digests it knows. For some add-ons and etcd 3.7, it knows those of their sources, and not those
 of their official images. The other programs still come from their releases.`,
     exit: 2,
   },

@@ -1,4 +1,5 @@
 import { imageOfProgram, versionOfProgram } from '../../bundle/pins.js'
+import { etcdMinorOf, etcdPartOf } from '../../config/etcd-versions.js'
 import { type Cluster, entriesOf, type MachineSpec } from '../../model/cluster.js'
 import { apiServerPort, isColocated } from '../../render/endpoint.js'
 import type { KubeletPart } from '../../render/kubelet-parts.js'
@@ -33,8 +34,9 @@ export const listensEverywhere = (cluster: Cluster, machine: MachineSpec): boole
 const { compare } = new Intl.Collator('en', { numeric: true })
 
 /** The image of etcd's static pods. A member never returns to an older version, so a kept image counts until quorate has a newer one. */
-export const etcdImageOf = ({ keep }: Pick<Cluster, 'keep'>): { reference: string; tag: string; version: string } => {
-  const own = { ...imageOfProgram('etcd'), version: versionOfProgram('etcd') ?? '' }
+export const etcdImageOf = ({ keep, etcd }: Pick<Cluster, 'keep' | 'etcd'>): { reference: string; tag: string; version: string } => {
+  const part = etcdPartOf(etcdMinorOf({ etcd }))
+  const own = { ...imageOfProgram('etcd', part), version: versionOfProgram('etcd', part) ?? '' }
   const reference = keep?.etcdImage ?? ''
   const [, tag = '', version = ''] = /:(v?(\d+\.\d+\.\d+)[\w.-]*)$/.exec(reference) ?? []
   return compare(version, own.version) > 0 ? { reference, tag, version } : own

@@ -35,6 +35,15 @@ because a kubelet must not be newer than an API server.`,
 kubelets of all other machines would be newer, which Kubernetes does not support. Nothing was changed.`,
     exit: 2,
   },
+  'Q4164 etcd-version-not-possible': {
+    title: 'etcd cannot change to this version',
+    message: 'etcd runs {from}, and cannot change to {to}: {reason}',
+    remedy: 'set spec.etcd.version to "{version}" in the cluster file, and run the same command again',
+    explain: `etcd upgrades by one minor version at a time, from a recent patch. quorate installs that patch when you apply the file with
+the present version. When the last member has the new version, the data changes its format, and quorate has no way back.
+Nothing was changed.`,
+    exit: 2,
+  },
   'Q4153 cluster-unhealthy': {
     title: 'Cluster not healthy enough for this change',
     message: '{failed} of {total} checks fail: {first}',

@@ -1,7 +1,15 @@
 import { z } from 'zod'
 import { flags } from './kinds.js'
 
+export const etcdMinors = ['3.6', '3.7'] as const
+export type EtcdMinor = (typeof etcdMinors)[number]
+export const defaultEtcdMinor: EtcdMinor = '3.6'
+
 export const etcdSettings = {
+  version: z
+    .enum(etcdMinors)
+    .meta({ description: 'Minor version of etcd. A cluster cannot return to an older one.', default: defaultEtcdMinor })
+    .optional(),
   extraArgs: flags('etcd').optional(),
   ownDisk: z
     .boolean()

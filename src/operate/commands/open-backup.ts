@@ -7,8 +7,10 @@ import { recognise } from '../../backup/raw-snapshot.js'
 import { shrinkSnapshot } from '../../backup/shrink.js'
 import { type Unpacked, unpack } from '../../backup/unpack.js'
 import { besideOf, removeAbandoned } from '../../base/atomic-file.js'
-import { readPins } from '../../bundle/pins.js'
+import { versionOfProgram } from '../../bundle/pins.js'
+import { etcdMinorOf, etcdPartOf, minorNumberOf } from '../../config/etcd-versions.js'
 import { fullShare } from '../../etcd/reclaim.js'
+import type { Cluster } from '../../model/cluster.js'
 import { problem, problemError } from '../../model/problem.js'
 import { authoritiesExist, crossSignedName, exportAuthorities } from '../../pki/authorities.js'
 import { isSuccessor } from '../../pki/rotation.js'
@@ -91,7 +93,7 @@ export const openFor = async (backup: string, options: SnapshotOptions & BackupK
     if (own && !succeeds(own, saved) && !succeeds(saved, own))
       throw problemError('backup-of-another-cluster', { name, backup: manifest.cluster, cluster: cluster.name })
     const kubernetes = isRaw ? manifest.versions.kubernetes : versionIn(contents)
-    await requireVersions(name, { ...manifest.versions, kubernetes }, cluster.kubernetesVersion)
+    requireVersions(name, { ...manifest.versions, kubernetes }, cluster)
     const present = own && (await presentData(target, { emit, signal }))
     return { name, from: backup, manifest, cluster: cluster.name, target, contents, snapshotPath, discard, ...(present ? { present } : {}) }
   } catch (error) {
@@ -152,17 +154,14 @@ const targetFor = async (contents: Unpacked, file: string | undefined, emit: Ver
   return targetOf(clusterIn(contents), here ?? place)
 }
 
-const minorOf = (version: string): number => Number(/^v?\d+\.(\d+)/.exec(version)?.[1])
-
 /** etcd and Kubernetes can read data of their own minor version and the previous one. */
-const requireVersions = async (name: string, versions: Manifest['versions'], kubernetes: string): Promise<void> => {
-  const etcd = (await readPins(kubernetes)).modules.flatMap((one) => one.programs).find((one) => one.as === 'etcd')?.version ?? ''
+const requireVersions = (name: string, versions: Manifest['versions'], cluster: Cluster): void => {
   const pairs = [
-    ['etcd', versions.etcd, etcd],
-    ['Kubernetes', versions.kubernetes, kubernetes],
+    ['etcd', versions.etcd, versionOfProgram('etcd', etcdPartOf(etcdMinorOf(cluster))) ?? ''],
+    ['Kubernetes', versions.kubernetes, cluster.kubernetesVersion],
   ] as const
   for (const [program, have, want] of pairs)
-    if (![0, 1].includes(minorOf(want) - minorOf(have)))
+    if (![0, 1].includes(minorNumberOf(want) - minorNumberOf(have)))
       throw problemError('backup-version-unsupported', { name, program, have, want, quorate: versions.quorate })
 }
 

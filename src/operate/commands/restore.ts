@@ -81,7 +81,7 @@ export const restore = async (
     intent: { kind: 'restore', confirmation: { typed: confirmed } },
     takeKeys: (state) => takeKeys(state, contents),
     examine: async (context) => [
-      ...(await runExaminations(['newHosts', 'queues', 'addresses'], context)),
+      ...(await runExaminations(['etcdVersion', 'newHosts', 'queues', 'addresses'], context)),
       ...(await examineSavedEncryption(context, contents)),
       ...(await takeSecretFiles(context.target, contents.texts)),
     ],

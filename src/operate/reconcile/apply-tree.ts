@@ -13,6 +13,7 @@ import type { Context } from '../change/context.js'
 import { type Contribution, treeOf } from '../change/contribution.js'
 import type { Tree } from '../change/engine.js'
 import type { PlanOptions } from '../options.js'
+import { backupBeforeEtcdVersion } from './change-etcd-version.js'
 import { backupBeforeVersion } from './change-version.js'
 import { deletedNodes } from './deleted-nodes.js'
 import { type Former, formerMachines, removedMachines } from './former-machines.js'
@@ -31,7 +32,7 @@ const roundsOf = async (context: Context, former: Former | undefined, scope: Sco
   const { repair, further = [] } = scope
   // Several if new machines join before others leave, or if etcd moves.
   const [first, ...others] = await roundsOfFile(context, former, scope)
-  const preparations = repair ?? [...backupBeforeVersion(context), ...backupBeforeTakeover(context)]
+  const preparations = repair ?? [backupBeforeVersion, backupBeforeEtcdVersion, backupBeforeTakeover].flatMap((backup) => backup(context))
   const keyEdits = await renewalIfDue(state.pki, lifetimes.renewMs)
   return [...(await withKeysOfSecrets([{ ...first, preparations, keyEdits }, ...others], state)), ...further]
 }

@@ -5,6 +5,7 @@ import type { Problem } from '../../model/problem.js'
 import type { Context } from '../change/context.js'
 import type { PlanOptions } from '../options.js'
 import { askPrograms } from './ask-programs.js'
+import { examineEtcdVersion } from './change-etcd-version.js'
 import { examineVersionChange } from './change-version.js'
 import { examineAddresses } from './free-addresses.js'
 import { examineNewHosts, examineQueues } from './inspect-hosts.js'
@@ -21,6 +22,7 @@ const examinations = {
   lowerQuota: examineLowerQuota,
   hostedFiles: ({ target, baseline }) => examineHostedFiles(target.cluster, baseline.files[0]),
   versionChange: examineVersionChange,
+  etcdVersion: examineEtcdVersion,
   newHosts: examineNewHosts,
   queues: examineQueues,
   addresses: examineAddresses,

@@ -96,6 +96,7 @@ export const controlPlaneOf = (draft: Draft, name: string): ControlPlane => {
     draft.notes.push(
       'etcd offers its metrics on the address of its machine. spec.metrics keeps that, and adds the metrics of the machines and of haproxy.',
     )
+  const stacked = isStacked ? stackedEtcd(draft, members) : undefined
   const range = flagOf(apiServers[0], 'service-node-port-range')
   return {
     network,
@@ -113,10 +114,10 @@ export const controlPlaneOf = (draft: Draft, name: string): ControlPlane => {
       patches: [...parts, etcd].flatMap(({ patches }) => patches),
     }),
     etcd: isStacked
-      ? { ...compact({ extraArgs: etcd.extraArgs, allowEvenMembers: members.length % 2 === 0 || undefined }) }
+      ? { ...compact({ version: stacked?.version, extraArgs: etcd.extraArgs, allowEvenMembers: members.length % 2 === 0 || undefined }) }
       : { external: ownersEtcd(draft, apiServers) },
     metrics: hasMetrics ? { enabled: true } : undefined,
-    etcdImage: isStacked ? stackedEtcd(draft, members) : undefined,
+    etcdImage: stacked?.image,
     listensEverywhere: apiServers.filter((one) => flagOf(one, 'bind-address') !== one.host.machine.address).map(({ host }) => host.name),
   }
 }

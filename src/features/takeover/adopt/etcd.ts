@@ -1,22 +1,30 @@
 import { posix } from 'node:path'
 import { versionOfProgram } from '../../../bundle/pins.js'
+import { etcdPartOf, upgradesFrom } from '../../../config/etcd-versions.js'
 import type { ExternalEtcd } from '../../../model/cluster.js'
 import { pkiDir } from '../../../model/managed-file.js'
+import { defaultEtcdMinor, type EtcdMinor, etcdMinors } from '../../../model/settings/etcd.js'
 import { programOf, textOf } from '../../../model/survey.js'
 import { etcdPeerUrl } from '../../../render/etcd.js'
 import type { Draft } from './draft.js'
 import { fileOfFlag } from './flag-files.js'
 import { flagOf, type Manifest } from './manifest.js'
 
-/** The first release from which etcd supports an upgrade to 3.6 without stale members. */
-const oldest = '3.5.26'
+const oldest = upgradesFrom[5] ?? ''
 
 const compare = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true })
 const minorOf = (version: string): string => version.split('.').slice(0, 2).join('.')
 
-/** Checks the members on the control planes. Returns their image if it is newer than quorate's, because etcd never goes back. */
-export const stackedEtcd = ({ survey, obstacles }: Draft, manifests: readonly Manifest[]): string | undefined => {
-  const own = versionOfProgram('etcd')?.replace(/^v/, '') ?? ''
+export interface StackedEtcd {
+  /** Undefined for the default. */
+  version: EtcdMinor | undefined
+  /** That of the members if it is newer than quorate's, because etcd never goes back. */
+  image: string | undefined
+}
+
+/** Checks the members on the control planes. */
+export const stackedEtcd = ({ survey, obstacles }: Draft, manifests: readonly Manifest[]): StackedEtcd => {
+  const newestMinor = etcdMinors.at(-1) ?? ''
   const members = survey.etcd?.find((one) => one.members)?.members ?? []
   for (const { name, peerUrls, isLearner } of members) {
     const machine = manifests.find(({ host }) => host.name === name)?.host.machine
@@ -47,12 +55,17 @@ export const stackedEtcd = ({ survey, obstacles }: Draft, manifests: readonly Ma
     if (!version) return refuse(`its etcd member does not answer${facts?.error ? `: ${facts.error}` : ''}`, 'repair the member')
     if (compare(version, oldest) < 0)
       return refuse(`it runs etcd ${version}, and quorate continues from ${oldest}`, `update etcd to ${oldest} or later`)
-    if (compare(minorOf(version), minorOf(own)) > 0)
-      return refuse(`it runs etcd ${version}, and this quorate operates etcd ${minorOf(own)}`, `use a quorate for etcd ${minorOf(version)}`)
+    if (compare(minorOf(version), newestMinor) > 0)
+      return refuse(
+        `it runs etcd ${version}, and quorate operates etcd up to ${newestMinor}`,
+        'quorate adopt --observe checks it, drills it and saves backups',
+      )
     return [{ version, image }]
   })
   const newest = versions.sort((a, b) => compare(a.version, b.version)).at(-1)
-  return newest && compare(newest.version, own) > 0 ? newest.image.replace(/@.*/, '') : undefined
+  const minor = etcdMinors.find((one) => one === minorOf(newest?.version ?? '')) ?? defaultEtcdMinor
+  const isNewer = newest && compare(newest.version, versionOfProgram('etcd', etcdPartOf(minor)) ?? '') > 0
+  return { version: minor === defaultEtcdMinor ? undefined : minor, image: isNewer ? newest.image.replace(/@.*/, '') : undefined }
 }
 
 /** An etcd that is no static pod of the control planes stays the owner's. */

@@ -1,0 +1,24 @@
+import { mkdir, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { keyOf } from '../src/bundle/digest.js'
+import { runProcess } from '../src/machine/process.js'
+import { testCache } from './in-use/images.js'
+
+/** Folder with programs by name, from their Go packages in one version. The first call on a computer compiles them into the cache. */
+export const goPrograms = (name: string, version: string, packages: Record<string, string>): Promise<string> =>
+  testCache.produce(`${name}-${version}-${keyOf(packages, process.arch)}`, async (out) => {
+    const module = join(out, 'module')
+    const go = (...args: string[]) => runProcess(['env', '-C', module, 'CGO_ENABLED=0', 'go', ...args], { timeoutMs: 3_600_000 })
+    await mkdir(module)
+    await writeFile(join(module, 'go.mod'), 'module programs\n')
+    await go('get', ...Object.values(packages).map((path) => `${path}@v${version}`))
+    for (const [program, path] of Object.entries(packages)) await go('build', '-mod=mod', '-trimpath', '-o', join(out, program), path)
+    await rm(module, { recursive: true })
+  })
+
+export const etcdOf = (version: string): Promise<string> =>
+  goPrograms('etcd', version, {
+    etcd: 'go.etcd.io/etcd/server/v3',
+    etcdctl: 'go.etcd.io/etcd/etcdctl/v3',
+    etcdutl: 'go.etcd.io/etcd/etcdutl/v3',
+  })
