@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../schema/cluster-v1alpha1.json
 #
 # Calico as the network plugin, by its operator (https://docs.tigera.io/calico/latest/getting-started/kubernetes/helm).
-# Not tried: the values follow the documentation of the project. It needs helm on this computer, and hosts that can pull images.
+# Not tried: the values follow the documentation and the source of the project. It needs helm on this computer, and hosts that can pull images.
 # Choose a version of the chart that supports your version of Kubernetes.
 #
 #   quorate apply examples/calico.yaml
@@ -24,14 +24,27 @@ spec:
         namespace: tigera-operator
         repository: https://docs.tigera.io/calico/charts
         chart: tigera-operator
-        version: v3.31.3
+        # Earlier versions crash on Debian 13.
+        version: v3.31.6
         values:
           installation:
             calicoNetwork:
               # Otherwise Calico can take a virtual IP as the address of a node.
               nodeAddressAutodetectionV4: { kubernetes: NodeInternalIP }
+              # The same as quorate's kube-proxy uses.
+              linuxDataplane: Nftables
+              # The operator writes its defaults into this list. Without them here, Helm 4 reports a conflict in every later change.
               ipPools:
-                - { cidr: 10.244.0.0/16, encapsulation: VXLANCrossSubnet, natOutgoing: Enabled }
+                - name: default-ipv4-ippool
+                  cidr: 10.244.0.0/16
+                  encapsulation: VXLANCrossSubnet
+                  natOutgoing: Enabled
+                  blockSize: 26
+                  nodeSelector: all()
+                  allowedUses: [Workload, Tunnel]
+                  assignmentMode: Automatic
+                  disableBGPExport: false
+                  disableNewAllocations: false
   machines:
     - { name: lb-1, address: 10.99.0.11, zone: a, roles: [balancer] }
     - { name: lb-2, address: 10.99.0.12, zone: b, roles: [balancer] }

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { examineAdmission } from '../../src/features/takeover/operate/admission.js'
+import { hasCalico } from '../../src/features/takeover/operate/proxy-mode.js'
 import { withKubernetesService, withoutSpareSlice } from '../../src/features/takeover/steps/kubernetes-service.js'
 import { ownersObjects } from '../../src/features/takeover/steps/owners-objects.js'
 import { readyPodsWork } from '../../src/features/takeover/steps/ready-pods.js'
@@ -41,6 +42,16 @@ describe.skipIf(!etcdPath || !serverPath)('objects of an adopted cluster in a re
     expect((await declareObjects.observe(ctx, '')).edits).toBeUndefined()
     await edit('.:53 { after }')
     expect((await declareObjects.observe(ctx, '')).edits).toMatchObject([{ of: 'ConfigMap kube-system/coredns', kept: false }])
+  })
+
+  it('Calico is recognised in any namespace', async () => {
+    const [labels, containers] = [{ app: 'node' }, [{ name: 'node', image: 'none' }]]
+    const spec = { selector: { matchLabels: labels }, template: { metadata: { labels }, spec: { containers } } }
+    const add = (name) => server.client.create({ apiVersion: 'apps/v1', kind: 'DaemonSet', metadata: { name, namespace: 'default' }, spec })
+    await add('cilium')
+    expect(await hasCalico(server.client)).toBe(false)
+    await add('calico-node')
+    expect(await hasCalico(server.client)).toBe(true)
   })
 
   it("pods get the endpoint while the last of kubeadm's API servers restarts", async () => {

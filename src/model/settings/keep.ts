@@ -34,7 +34,7 @@ export const keepSettings = {
         })
         .meta({
           description:
-            'kube-proxy keeps its mode and its image. quorate upgrade ends this, unless the subnet of Services overlaps that of the machines.',
+            'kube-proxy keeps its mode and its image. quorate upgrade ends this, unless the cluster has Calico, or the subnet of Services overlaps that of the machines.',
         })
         .optional(),
       etcdImage: z

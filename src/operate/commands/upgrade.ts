@@ -1,7 +1,8 @@
 import { withKubernetesVersion } from '../../config/edit-version.js'
 import { nextVersion } from '../../config/version-change.js'
 import { withoutKeptPrograms } from '../../features/takeover/config.js'
-import { keepsPrograms, needsKeptProxy } from '../../features/takeover/model.js'
+import { keepsPrograms } from '../../features/takeover/model.js'
+import { keepsProxyMode } from '../../features/takeover/operate/proxy-mode.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { ClientFigures } from '../../model/event.js'
 import type { Plan } from '../../model/plan.js'
@@ -47,7 +48,8 @@ interface Upgrade {
   save: () => Promise<void>
 }
 
-const resolve = async (file: string, { to, back = false, probes, emit }: UpgradeRequest): Promise<Upgrade> => {
+const resolve = async (file: string, request: UpgradeRequest): Promise<Upgrade> => {
+  const { to, back = false, probes, emit } = request
   parseProbes(probes)
   const cluster = await loadOrDefault(file, emit)
   const target = targetOf(cluster, placeOf(cluster))
@@ -62,9 +64,9 @@ const resolve = async (file: string, { to, back = false, probes, emit }: Upgrade
       ? cluster.kubernetesVersion
       : undefined
   const versions = chooseVersion(running, last, { to: to ?? staysAt, back })
-  const edited = await editClusterFile(file, (text) =>
-    withoutKeptPrograms(withKubernetesVersion(text, versions.to), needsKeptProxy(cluster) ? versions.to : undefined),
-  )
+  // An interrupted upgrade has decided that already, and its API may be down.
+  const proxyVersion = isBegun || back || (await keepsProxyMode(target, request)) ? versions.to : undefined
+  const edited = await editClusterFile(file, (text) => withoutKeptPrograms(withKubernetesVersion(text, versions.to), proxyVersion))
   return { versions, after: targetOf(edited.cluster, target.state.place), inFile: cluster, save: edited.save }
 }
 
