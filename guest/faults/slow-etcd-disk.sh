@@ -42,7 +42,11 @@ effect() {
   }'
 }
 
-undo() { remove_limits; }
+# The file tells guest/observe/slow-writes.sh not to blame the disk.
+undo() {
+  [ ! -e limits ] || touch -d '5 seconds' /run/quorate-disk-limited
+  remove_limits
+}
 undone() { limits_are_gone; }
 
 "$1"

@@ -13,6 +13,18 @@ const machineOf = (lease: LeaseFacts, { machines }: Observed): MachineFacts | un
 /** The holder writes the renewal time from its own clock. The difference to this computer's clock is subtracted if it is known. */
 const ageOf = (lease: LeaseFacts, observed: Observed): number => lease.renewAgeMs + (machineOf(lease, observed)?.clockSkewMs ?? 0)
 
+/** Time for a program to restart and to ask for the lease. */
+const restartMs = 5000
+
+/**
+ * For how much longer the expired leases may only wait for their next holder; 0 if none does. A program that has just started lets a whole lease
+ * pass before it takes over, so after its restart on the only control plane nobody leads for a moment.
+ */
+export const electionLeftMs = (observed: Observed): number => {
+  const expired = observed.leases.filter((lease) => ageOf(lease, observed) >= lease.durationMs)
+  return Math.max(0, ...expired.map((lease) => 2 * lease.durationMs + restartMs - ageOf(lease, observed)))
+}
+
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`
 
 const fresh = (component: string, subject: string): Claim =>

@@ -5,6 +5,7 @@ import { lookAtParts, type ObserveOptions } from '../observe/cluster-facts.js'
 import type { Part } from '../observe/parts.js'
 import type { Claim } from './claim.js'
 import { claimsOf, necessaryClaimsOf } from './claims.js'
+import { electionLeftMs } from './leases.js'
 
 /** The hash request also returns the status, so one of the two requests is sufficient. */
 export const partsFor = (wanted: readonly Claim[]): Part[] => {
@@ -57,12 +58,14 @@ const pictureOf = (results: readonly CheckResult[]): string =>
 /**
  * Like `checkCluster`, but checks the claims that do not hold again, one second later and with the same deadline, until the same things fail
  * twice in a row. The last result counts. A real failure looks the same each time. On busy machines, other responses are late each time, also
- * because of the load of the first check. Throws only the reason of the caller's signal.
+ * because of the load of the first check. It also waits for an election that can still be in progress. Throws only the reason of the caller's signal.
  */
 export const confirmCluster = async (ctx: ExamineOptions): Promise<CheckResult[]> => {
-  let results = await checkCluster(ctx)
+  let { results, observed } = await examineCluster(ctx)
+  const electedAtMs = performance.now() + electionLeftMs(observed)
+  const awaitsLeader = (): boolean => performance.now() < electedAtMs && openOf(results).some(({ id }) => id.startsWith('leases/'))
   let before = ''
-  for (let looks = 1; looks < mostLooks && openOf(results).length > 0 && pictureOf(results) !== before; looks++) {
+  for (let looks = 1; awaitsLeader() || (looks < mostLooks && openOf(results).length > 0 && pictureOf(results) !== before); looks++) {
     before = pictureOf(results)
     await setTimeout(pauseMs, undefined, ctx.signal ? { signal: ctx.signal } : {}).catch((error: unknown) => {
       throw ctx.signal?.reason ?? error

@@ -25,8 +25,8 @@ export interface DrillPlan {
 
 /** kubelet's default delays the restart of a container by up to five minutes. */
 const backOffMs = 360_000
-/** A request that hangs counts as failed only after two seconds. */
-const beyondSeriousMs = 5000
+/** A request that hangs counts as failed only after two seconds, and a balancer sends only some requests to the victim. */
+const beyondSeriousMs = 10_000
 
 /** Times for a cluster with default settings. An outage without an end is kept long enough to show that it is serious. */
 const withPatience = (spec: FaultSpec, { worstMs, seriousMs = 0 }: Prediction): FaultSpec => {

@@ -13,9 +13,10 @@ export const observeEtcdDisk = async (
   machine: Pick<Machine, 'name' | 'sh'>,
   { deadlineMs, signal }: { deadlineMs: number; signal?: AbortSignal },
   logs = '/var/log/pods',
+  limited = '/run/quorate-disk-limited',
 ): Promise<EtcdDiskFacts[]> => {
   const options = { timeoutMs: deadlineMs, ...(signal ? { signal } : {}) }
-  const result = await machine.sh(guestScript('observe/slow-writes.sh', { logs }), options).catch(() => undefined)
+  const result = await machine.sh(guestScript('observe/slow-writes.sh', { logs, limited }), options).catch(() => undefined)
   if (!result) return []
   const took = result.stdout
     .split('\n')

@@ -108,6 +108,21 @@ describe('a check', () => {
     await expect(asked).rejects.toThrow(/timeout|aborted/i)
   })
 
+  const leasesAged = (renewAgeMs: number) => {
+    world.observed.leases = world.observed.leases.map((lease) => ({ ...lease, durationMs: 4000, renewAgeMs }))
+  }
+
+  it('waits for the next holder of a lease that has just expired', async () => {
+    leasesAged(5000)
+    setTimeout(() => leasesAged(0), 3000)
+    expect((await confirmCluster(context({ only: ['leases'] }))).map(({ verdict }) => verdict)).toEqual(['True', 'True'])
+  })
+
+  it('reports a lease that nobody takes over', async () => {
+    leasesAged(12_000)
+    expect((await confirmCluster(context({ only: ['leases'] }))).map(({ verdict }) => verdict)).toEqual(['False', 'False'])
+  })
+
   /** Each look finds the next of these machines down. Returns the evidence of what fails, and the number of looks. */
   const confirmWith = async (...addresses: string[]) => {
     let looks = 0

@@ -93,7 +93,7 @@ describe('the faults of an observed cluster', () => {
   it('run only on request if a finding says that the outage does not end', () => {
     const cluster = kubeadmObserved({ findings: [finding('keepalived/no-check', 'proxy-freeze', null)] })
     expect(planOf(cluster).why('proxy-freeze')).toContain('the finding keepalived/no-check')
-    expect(planOf(cluster, { only: ['proxy-freeze'] }).step('proxy-freeze')?.spec.holdMs).toBe(20_000)
+    expect(planOf(cluster, { only: ['proxy-freeze'] }).step('proxy-freeze')?.spec.holdMs).toBe(25_000)
   })
 
   it('spare a balancer that also serves applications, and say why if it is named', () => {

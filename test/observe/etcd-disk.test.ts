@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -24,6 +24,12 @@ it('counts the changes that etcd stored late in the last ten minutes', async () 
       line(9, slow('1.5s')) + line(5, '"msg":"apply request took too long","took":"3s"') + line(1, slow('1m2s')),
     )
     expect(await observeEtcdDisk(machine, { deadlineMs: 10_000 }, logs)).toEqual([{ machine: 'cp-1', slow: 2, longestMs: 62_000 }])
+
+    // A drill limited the disk until three minutes ago.
+    const limited = join(logs, 'limited')
+    writeFileSync(limited, '')
+    utimesSync(limited, 0, Date.now() / 1000 - 180)
+    expect(await observeEtcdDisk(machine, { deadlineMs: 10_000 }, logs, limited)).toEqual([{ machine: 'cp-1', slow: 1, longestMs: 62_000 }])
   } finally {
     rmSync(logs, { recursive: true, force: true })
   }

@@ -121,7 +121,9 @@ describe('kubeadm files', () => {
   })
 
   it('restart the etcd member in order with another minor version of the kubelet, but not with a patch release', () => {
-    const [first, patched, next] = ['v1.36.3', 'v1.36.4', 'v1.37.3'].map((kubernetesVersion) => renderEtcdPatch({ kubernetesVersion }, {}))
+    const [first, patched, next] = ['v1.36.3', 'v1.36.4', 'v1.37.3'].map((kubernetesVersion) =>
+      renderEtcdPatch({ ...stacked(), kubernetesVersion }, {}),
+    )
     expect(patched).toBe(first)
     expect(next).not.toBe(first)
   })

@@ -22,6 +22,7 @@ describe.skipIf(!etcdBinary() || !apiServerBinary())('edits of objects in a real
     api: async () => server.client,
     forgetApi: () => {},
     desired: async () => [],
+    inService: async () => true,
     emit: ({ problem }) => warnings.push(problem),
     ...more,
   })
