@@ -99,6 +99,18 @@ describe('the cluster file for a cluster of kubeadm', () => {
     expect(spec.network.nodePortRange).toBe('20000-22767')
   })
 
+  it('has what runs after years of changes, and names what disagrees', () => {
+    const it = kubeadmCluster(3)
+    for (const n of [1, 2, 3]) it.replaceFlag('etcd', 'listen-metrics-urls', `http://127.0.0.1:2381,http://10.99.0.2${n}:2381`, `cp-${n}`)
+    it.node('w-1').status.nodeInfo.kubeletVersion = 'v1.34.1'
+    it.node('cp-2').status.addresses = [{ type: 'InternalIP', address: '10.0.2.15' }]
+    it.survey.api.configMaps['kubeadm-config'].ClusterConfiguration += '\ncontrolPlaneEndpoint: 10.99.0.11:6443\n'
+    const { spec, notes } = adopted(it.survey)
+    expect([spec.metrics, spec.etcd ?? {}, spec.endpoint.address]).toEqual([{ enabled: true }, {}, '10.99.0.21'])
+    expect(notes).toContain('cp-2 gets the InternalIP 10.99.0.22, instead of 10.0.2.15')
+    expect(notes).toContain('controlPlaneEndpoint 10.99.0.11:6443, but the cluster uses 10.99.0.21:6443')
+  })
+
   it('copies the files that flags name, and keeps secrets apart', () => {
     const it = kubeadmCluster(3)
     const policy = 'apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n'
@@ -261,6 +273,15 @@ describe('the cluster file for a cluster of kubeadm', () => {
     const it = kubeadmCluster()
     it.editProxy((config) => Object.assign(config, { clusterCIDR: '172.20.0.0/16' }))
     expect(refusals(it.survey)).toEqual([expect.stringContaining('clusterCIDR 172.20.0.0/16')])
+  })
+
+  it('keeps the minor version 3.7 of etcd, and refuses a later one', () => {
+    const it = kubeadmCluster()
+    it.survey.etcd[0].version = '3.7.0'
+    const { spec } = adopted(it.survey)
+    expect([spec.etcd, spec.keep.etcdImage]).toEqual([{ version: '3.7' }, undefined])
+    it.survey.etcd[0].version = '3.8.0'
+    expect(refusals(it.survey)).toEqual(['cp-1: it runs etcd 3.8.0, and quorate operates etcd up to 3.7'])
   })
 
   it('keeps the image of an etcd that is newer than that of quorate', () => {
