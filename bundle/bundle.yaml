@@ -77,6 +77,13 @@ modules:
   - { tool: go.universe.tf/metallb/controller, as: metallb-controller, output: controller, version: 0.15.2 }
   - { tool: go.universe.tf/metallb/speaker, as: metallb-speaker, output: speaker, version: 0.15.2 }
 # No release is listed for the following modules, so they are compiled for each source.
+- name: etcd-3.5
+  module: etcd-3.5
+  only: etcd-3.5
+  programs:
+  - { tool: go.etcd.io/etcd/server/v3, as: etcd, output: server, version: 3.5.36 }
+  - { tool: go.etcd.io/etcd/etcdctl/v3, as: etcdctl, version: 3.5.36 }
+  - { tool: go.etcd.io/etcd/etcdutl/v3, as: etcdutl, version: 3.5.36 }
 - name: etcd-3.7
   module: etcd-3.7
   only: etcd-3.7
@@ -157,6 +164,7 @@ images:
 # nft prints protocols by name only if /etc/protocols exists. With numbers, a restarted kube-proxy does not recognise its own rules and deletes them.
 - { reference: "registry.k8s.io/kube-proxy:v{version}", program: kube-proxy, path: /usr/local/bin/kube-proxy, debian: [/usr/sbin/nft, /usr/sbin/conntrack, /etc/protocols, /etc/services] }
 - { reference: "registry.k8s.io/etcd:3.6.16-0", program: etcd, path: /usr/local/bin/etcd, also: [etcdctl, etcdutl] }
+- { reference: "registry.k8s.io/etcd:3.5.36-0", program: etcd, path: /usr/local/bin/etcd, also: [etcdctl, etcdutl], only: etcd-3.5 }
 - { reference: "registry.k8s.io/etcd:3.7.4-0", program: etcd, path: /usr/local/bin/etcd, also: [etcdctl, etcdutl], only: etcd-3.7 }
 - { reference: "registry.k8s.io/coredns/coredns:v1.14.7", program: coredns, path: /coredns, entrypoint: [/coredns] }
 # The program is in src/bundle/pause.ts and has no version. With the official name, containerd can pull a replacement if the image is deleted.

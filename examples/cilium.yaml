@@ -23,7 +23,7 @@ spec:
         namespace: kube-system
         repository: https://helm.cilium.io/
         chart: cilium
-        version: 1.19.5
+        version: 1.19.11
         values:
           kubeProxyReplacement: true
           # The endpoint. The Service kubernetes works only after Cilium has started.

@@ -22,7 +22,7 @@ spec:
         namespace: kube-system
         repository: https://flannel-io.github.io/flannel/
         chart: flannel
-        version: v0.27.4
+        version: v0.28.11
         values:
           # The same as podSubnet.
           podCidr: 10.244.0.0/16

@@ -8,6 +8,8 @@
 # The kubelet changes these settings, which all machines share with the computer: it would restart after a kernel error, and promise more
 # memory than it has. So each machine gets plain files instead.
 shared='kernel/panic kernel/panic_on_oops kernel/keys/root_maxbytes kernel/keys/root_maxkeys vm/overcommit_memory vm/panic_on_oom'
+# Cilium changes these, and one of them cannot be changed back.
+for setting in kernel/unprivileged_bpf_disabled kernel/timer_migration; do [ ! -e /proc/sys/$setting ] || shared="$shared $setting"; done
 own=/run/quorate-lab
 mkdir -p $own
 # shellcheck disable=SC2086 # a list

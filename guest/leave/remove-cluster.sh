@@ -6,7 +6,7 @@
 #   balancer_units  services that a load balancer can have
 #   managers    shell text that removes the managers of the virtual IP: guest/virtual-ip/*/leave.sh
 #   written     files that they may have written
-# Requires the functions of guest/leave/containers.sh.
+# Requires the functions of guest/leave/containers.sh and guest/leave/plugins.sh.
 : "${authority:?}" "${programs:?}" "${balancer_units:?}" "${managers:?}" "${written?}"
 before=/var/lib/quorate/before
 etc=/etc/systemd/system
@@ -142,8 +142,9 @@ if ! systemctl is-active --quiet kubelet.service; then
     [ -n "$busy" ] || break
     sleep 1
   done
-  # Of pods that an earlier version of quorate started.
+  # Of flannel, and of pods that an earlier version of quorate started.
   ip link delete cni0 2>/dev/null
+  remove_plugins
 fi
 
 # 5. Network.

@@ -137,7 +137,7 @@ export const installedPrograms = (): string[] =>
 const commonWith = (part: string | undefined): Pins => select(readCommon(), { optional: part ? [part] : [] })
 
 /** Version of a program that is not part of Kubernetes, in a bundle with this optional part. */
-export const versionOfProgram = (name: 'etcd' | 'coredns', part?: string): string | undefined =>
+export const versionOfProgram = (name: 'etcd' | 'coredns' | 'containerd', part?: string): string | undefined =>
   commonWith(part)
     .modules.flatMap((one) => one.programs)
     .find((one) => one.as === name)?.version

@@ -13,6 +13,7 @@ export interface Wanted {
 /** For each value of `only` in bundle.yaml, whether a cluster uses that part. */
 const optionalParts: Readonly<Record<string, (cluster: Cluster) => boolean>> = {
   metallb: ({ loadBalancer }) => loadBalancer !== undefined,
+  'etcd-3.5': ({ etcd }) => etcd.version === '3.5',
   'etcd-3.7': ({ etcd }) => etcd.version === '3.7',
   'metrics-server': ({ addons }) => addons?.metricsServer === true,
   'local-path': ({ addons }) => addons?.localStorage === true,

@@ -1,6 +1,5 @@
 import { podCidrOf } from '../config/pod-cidr.js'
 import { parseVersion } from '../config/versions.js'
-import { keptMachines } from '../features/takeover/model.js'
 import { type Cluster, type MachineSpec, nodes } from '../model/cluster.js'
 import { hasCloud, hasKubeProxy, uninitializedTaint } from '../model/node.js'
 import type { NodeFacts, Observed } from '../model/observed.js'
@@ -109,8 +108,8 @@ const versions = defineClaim({
     const { kubernetesVersion: wanted } = cluster
     const proxies = observed.pods.filter((pod) => pod.namespace === 'kube-system' && pod.labels['k8s-app'] === 'kube-proxy')
     const findings = perNode(nodes(cluster), observed, ({ name, kubeletVersion }) => {
-      const isKept =
-        keptMachines(cluster).some((machine) => machine.name === name) && parseVersion(kubeletVersion).minor === parseVersion(wanted).minor
+      const { keep } = cluster.machines.find((machine) => machine.name === name) ?? {}
+      const isKept = keep && parseVersion(kubeletVersion).minor === parseVersion(keep.kubeletVersion ?? wanted).minor
       if (kubeletVersion !== wanted && !isKept)
         return wrong(name, `kubelet runs ${kubeletVersion || 'an unknown version'} instead of ${wanted}`)
       const isCurrent = proxies.some((pod) => pod.node === name && pod.ready && pod.images.some((image) => image.endsWith(`:${wanted}`)))

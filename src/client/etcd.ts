@@ -40,6 +40,7 @@ export class EtcdClient {
   readonly #http: HttpClient
   readonly #target: EtcdTarget
   readonly endpoint: string
+  #quota = { bytes: 0, untilMs: 0 }
 
   constructor(target: EtcdTarget) {
     this.#target = target
@@ -74,7 +75,17 @@ export class EtcdClient {
 
   /** Works without quorum: only this member responds. */
   async status(options?: CallOptions): Promise<EtcdStatus> {
-    return statusOf(await this.#read<RawStatus>('maintenance/status', {}, options))
+    const status = statusOf(await this.#read<RawStatus>('maintenance/status', {}, options))
+    return status.version.startsWith('3.5.') ? { ...status, dbQuotaBytes: await this.#quotaOfMetrics(options) } : status
+  }
+
+  /** etcd 3.5 has its quota only there. 0 if they cannot be read. The page is large, so its value counts for a while. */
+  async #quotaOfMetrics(options?: CallOptions): Promise<number> {
+    if (performance.now() < this.#quota.untilMs) return this.#quota.bytes
+    const answer = await this.#http.request({ method: 'GET', path: '/metrics', repeatable: true, ...options }).catch(() => undefined)
+    const bytes = Number(/^etcd_server_quota_backend_bytes (\S+)$/m.exec(answer?.body.toString('utf8') ?? '')?.[1] ?? 0)
+    if (answer) this.#quota = { bytes, untilMs: performance.now() + 5000 }
+    return bytes
   }
 
   /** `linearizable: false` returns this member's own list, also without quorum. A member without a name has never started. */

@@ -25,8 +25,14 @@ interface MinorVersion {
   removedApis: readonly string[]
 }
 
+/** Earlier minor versions are for clusters that were taken over, on their way to this one. */
+export const firstCurrentMinor = 34
+
 /** A cluster can run every patch of these minor versions. */
 const minorVersions: Readonly<Record<number, MinorVersion>> = {
+  31: { base: 'v1.36.3', removedApis: [] },
+  32: { base: 'v1.36.3', removedApis: ['coordination.k8s.io/v1alpha1'] },
+  33: { base: 'v1.36.3', removedApis: [] },
   34: { base: 'v1.36.3', removedApis: [] },
   35: { base: 'v1.36.3', removedApis: ['storagemigration.k8s.io/v1alpha1'] },
   36: { base: 'v1.36.3', removedApis: ['scheduling.k8s.io/v1alpha1'] },
@@ -38,6 +44,9 @@ export const supportedMinors: readonly number[] = Object.keys(minorVersions).map
 /** For messages. */
 export const supportedVersions = `any patch of v1.${supportedMinors[0]} to v1.${supportedMinors.at(-1)}`
 
+/** How many minor versions a kubelet may be older than the API servers (https://kubernetes.io/releases/version-skew-policy/). */
+export const kubeletSkew = 3
+
 /** The numbers of `v1.36.3`. */
 export const parseVersion = (version: string): { minor: number; patch: number } => {
   const [, minor = '0', patch = '0'] = /^v1\.(\d+)\.(\d+)/.exec(version) ?? []
@@ -48,9 +57,9 @@ export const parseVersion = (version: string): { minor: number; patch: number } 
 export const isSupported = (version: string): boolean =>
   /^v1\.[1-9]\d\.(0|[1-9]\d{0,2})$/.test(version) && supportedMinors.includes(parseVersion(version).minor)
 
-/** The components for a supported version. For one that is not pinned, the fields of `PinnedVersion` are those of `base`. */
+/** The components for a supported version, or an older one that is only observed. For one that is not pinned, the fields of `PinnedVersion` are those of `base`. */
 export const versionOf = (version: string): PinnedVersion & MinorVersion => {
-  const minor = minorVersions[parseVersion(version).minor]
+  const minor = minorVersions[Math.max(parseVersion(version).minor, Math.min(...supportedMinors))]
   const base = isPinned(version) ? version : (minor?.base ?? '')
   const pinned = kubernetesVersions[base]
   if (!minor || !pinned) throw new Error(`no Kubernetes ${version} in this quorate`)

@@ -11,7 +11,6 @@ export const compactDeadlineMs = (bytes: number): number => 240_000 + storeDeadl
 
 /** Share of its quota above which a database counts as nearly full. */
 export const fullShare = 0.8
-/** Members before etcd 3.6 do not report their quota. */
 const isNearlyFull = ({ status }: Voter): boolean =>
   status !== undefined && status.dbQuotaBytes > 0 && status.dbSizeBytes > status.dbQuotaBytes * fullShare
 

@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto'
 import { stringify } from 'yaml'
 import { sha256 } from '../base/sha256.js'
+import { etcdMinorOf } from '../config/etcd-versions.js'
+import { parseVersion } from '../config/versions.js'
 import { hasMetrics } from '../features/metrics/model.js'
 import { type Cluster, etcdMachines, type MachineSpec } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
@@ -54,27 +56,38 @@ export const initialClusterId = (cluster: Cluster, token = etcdClusterToken(clus
 /** The same on all members. At this limit, etcd rejects writes. */
 export const quotaBytesOf = ({ etcd }: Pick<Cluster, 'etcd'>): number => Number(etcd.extraArgs?.['quota-backend-bytes'] ?? 4 * 1024 ** 3)
 
-const featureGates = 'InitialCorruptCheck=true,CompactHashCheck=true'
+/** A static pod of an older kubeadm has the former flag of the first check, and etcd refuses to start with both. */
+const featureGatesOf = ({ kubernetesVersion }: Pick<Cluster, 'kubernetesVersion'>, isPod: boolean): string =>
+  `${isPod && parseVersion(kubernetesVersion).minor < 34 ? '' : 'InitialCorruptCheck=true,'}CompactHashCheck=true`
+
+/** Members compare hashes at start and after each compaction. Off by default; without it, a corrupted bit would not be detected. */
+const corruptionChecks = (cluster: Cluster, isPod: boolean): [string, string | boolean][] =>
+  etcdMinorOf(cluster) === '3.5'
+    ? [
+        ['experimental-initial-corrupt-check', true],
+        ['experimental-compact-hash-check-enabled', true],
+      ]
+    : [['feature-gates', featureGatesOf(cluster, isPod)]]
 
 /**
  * Settings of a member, for systemd and for static pods, with etcd's names. `existing` is correct from the first start, because the data
  * directory is created before: so a member with an empty directory can never create a new cluster.
  */
-export const etcdSettings = (cluster: Cluster, timing: Timing): [name: string, value: string | number][] => [
+export const etcdSettings = (cluster: Cluster, timing: Timing, isPod = false): [name: string, value: string | number | boolean][] => [
   ['initial-cluster-state', 'existing'],
   ['initial-cluster-token', etcdClusterToken(cluster)],
   ['heartbeat-interval', timing.etcd.heartbeatMs],
   ['election-timeout', timing.etcd.electionMs],
   ['quota-backend-bytes', quotaBytesOf(cluster)],
-  // Members compare hashes at start and after each compaction. Off by default; without it, a corrupted bit would not be detected.
-  ['feature-gates', featureGates],
+  ...corruptionChecks(cluster, isPod),
 ]
 
 /** The user's flags. Their feature gates follow quorate's, so that these stay on unless the user names them. */
-export const etcdUserFlags = ({ etcd: { extraArgs = {} } }: Pick<Cluster, 'etcd'>): Record<string, string> => ({
-  ...extraArgs,
-  ...('feature-gates' in extraArgs ? { 'feature-gates': [featureGates, extraArgs['feature-gates']].filter(Boolean).join() } : {}),
-})
+export const etcdUserFlags = (cluster: Cluster, isPod = false): Record<string, string> => {
+  const { extraArgs = {} } = cluster.etcd
+  const gates = [featureGatesOf(cluster, isPod), extraArgs['feature-gates']].filter(Boolean).join()
+  return { ...extraArgs, ...('feature-gates' in extraArgs ? { 'feature-gates': gates } : {}) }
+}
 
 const healthUrl = `http://127.0.0.1:${etcdHealthPort}`
 
@@ -116,7 +129,7 @@ export const renderEtcdConfig = (cluster: Cluster, machine: MachineSpec, timing:
       'trusted-ca-file': `${pki}/ca.crt`,
       'client-cert-auth': true,
     },
-    'watch-progress-notify-interval': 5_000_000_000,
+    [`${etcdMinorOf(cluster) === '3.5' ? 'experimental-' : ''}watch-progress-notify-interval`]: 5_000_000_000,
     'log-level': 'info',
     ...Object.fromEntries(own.map(([flag, value]) => [flag, asEtcdField(flag, value)])),
   }

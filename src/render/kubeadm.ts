@@ -43,7 +43,7 @@ interface Argument {
 }
 
 /** `own` contains the user's flags, which replace quorate's flags of the same name. */
-const args = (entries: [name: string, value: string | number | undefined][], own: Record<string, string> = {}): Argument[] =>
+const args = (entries: [name: string, value: string | number | boolean | undefined][], own: Record<string, string> = {}): Argument[] =>
   [...entries.filter(([name]) => own[name] === undefined), ...Object.entries(own)].flatMap(([name, value]) =>
     value === undefined ? [] : [{ name, value: String(value) }],
   )
@@ -72,7 +72,7 @@ const etcdSection = (cluster: Cluster, machine: MachineSpec, timing: Timing, opt
       local: {
         imageTag: etcdImageOf(cluster).tag,
         dataDir: etcdDataDir,
-        extraArgs: args(etcdSettings(cluster, timing), etcdUserFlags(cluster)),
+        extraArgs: args(etcdSettings(cluster, timing, true), etcdUserFlags(cluster, true)),
         ...(extraEnvs.length > 0 ? { extraEnvs } : {}),
       },
     }

@@ -1,6 +1,6 @@
 import { duration, wholeSeconds } from '../base/duration.js'
 import { addressAt } from '../base/ipv4.js'
-import { parseVersion } from '../config/versions.js'
+import { limitsBackOff, oldestKubeletMinor } from '../features/takeover/model.js'
 import type { Cluster } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
 import type { RenderOptions } from './options.js'
@@ -35,6 +35,13 @@ const hostSettings = {
   shutdownGracePeriodCriticalPods: '10s',
 }
 
+const backOff = (cluster: Cluster, lab: RenderOptions['lab']): object => ({
+  // A control plane restarts quickly even after ten crashes. Kubernetes' default would increase the pause to five minutes.
+  crashLoopBackOff: { maxContainerRestartPeriod: lab ? '2s' : '10s' },
+  // Without it, kubelet 1.34 refuses that setting. It is the default of 1.35, but a return to 1.34 must find it in the file.
+  ...(oldestKubeletMinor(cluster) <= 35 ? { featureGates: { KubeletCrashLoopBackOffMax: true } } : {}),
+})
+
 /** KubeletConfiguration, the same on every node. kubelet-parts.ts has what the cluster file adds. */
 export const kubeletConfiguration = (cluster: Cluster, timing: Timing, { lab, resolvConf }: RenderOptions): object => ({
   apiVersion: 'kubelet.config.k8s.io/v1beta1',
@@ -56,8 +63,5 @@ export const kubeletConfiguration = (cluster: Cluster, timing: Timing, { lab, re
   ...(cluster.network.plugin.kind === 'routed' ? { makeIPTablesUtilChains: false } : {}),
   serializeImagePulls: false,
   maxParallelImagePulls: 5,
-  // A control plane restarts quickly even after ten crashes. Kubernetes' default would increase the pause to five minutes.
-  crashLoopBackOff: { maxContainerRestartPeriod: lab ? '2s' : '10s' },
-  // Without it, kubelet 1.34 refuses that setting. It is the default of 1.35, but a return to 1.34 must find it in the file.
-  ...(parseVersion(cluster.kubernetesVersion).minor <= 35 ? { featureGates: { KubeletCrashLoopBackOffMax: true } } : {}),
+  ...(limitsBackOff(cluster) ? backOff(cluster, lab) : {}),
 })

@@ -1,5 +1,5 @@
 import type { KubernetesObject } from '../client/kubernetes-object.js'
-import { versionOf } from '../config/versions.js'
+import { parseVersion, versionOf } from '../config/versions.js'
 import { type Cluster, controlPlanes } from '../model/cluster.js'
 import { taintsOf } from './kubeadm.js'
 
@@ -41,8 +41,8 @@ export const probePodSpec = (cluster: Cluster): object => ({
       imagePullPolicy: 'IfNotPresent',
       args: ['netexec', `--http-port=${probePort}`],
       ports: [{ name: 'http', containerPort: probePort, protocol: 'TCP' }],
-      // The Service needs a moment to forget a pod that ends.
-      lifecycle: { preStop: { sleep: { seconds: 2 } } },
+      // The Service needs a moment to forget a pod that ends. Before 1.30, a hook needs a program for that.
+      ...(parseVersion(cluster.kubernetesVersion).minor < 30 ? {} : { lifecycle: { preStop: { sleep: { seconds: 2 } } } }),
       readinessProbe: { httpGet: { path: '/healthz', port: 'http' }, periodSeconds: 1, failureThreshold: 2 },
       resources: { requests: { cpu: '10m', memory: '16Mi' }, limits: { memory: '64Mi' } },
       securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: ['ALL'] } },

@@ -5,7 +5,7 @@ import { declareHosted, findHost, leadToGuest } from '../features/hosted/steps/d
 import { sendHostedImages } from '../features/hosted/steps/images.js'
 import { changeHostedVersion } from '../features/hosted/steps/version.js'
 import { withMetrics } from '../features/metrics/steps.js'
-import { withKeptKubelet, withOtherCgroupDriver } from '../features/takeover/steps/kept-programs.js'
+import { withEndOfPods, withKeptKubelet } from '../features/takeover/steps/kept-programs.js'
 import type { Slot } from '../plan/expand.js'
 import { retireBalancer, startBalancer } from './balancer.js'
 import { declareObjects, declarePlugin } from './cluster.js'
@@ -31,7 +31,7 @@ export const stepWork: Readonly<Record<string, StepWork>> = {
   'machines/reach': reachMachine,
   'machines/renew': renewExpired,
   'machines/upload': withKeptKubelet(withEtcdDisk(withKubeletFlags(uploadBundle))),
-  'machines/install': withOtherCgroupDriver(installBundle),
+  'machines/install': withEndOfPods(installBundle),
   'machines/configure': withMetrics(configureMachine),
   'balancer/peers': introduceBalancers,
   'balancer/release': releaseVirtualIp,

@@ -14,12 +14,17 @@ export const installPackages = async (...packages: string[]): Promise<void> => {
   await runProcess([packageFile('scripts/install-packages'), ...packages], { timeoutMs: 900_000 })
 }
 
-/** Paths of the OCI archives of nginx and PostgreSQL. The first call on a computer assembles them from Debian's packages. */
-export const imageArchives = async (): Promise<{ nginx: string; postgres: string }> => {
-  const script = packageFile('test/in-use/make-images.sh')
-  const dir = await testCache.produce(`images-${keyOf(readFileSync(script, 'utf8'), process.arch)}`, async (out) => {
+/** Folder with the OCI archives that a script assembles with test/image-functions.sh. The first call on a computer runs it. */
+export const assembledImages = (script: string, ...args: string[]): Promise<string> => {
+  const texts = [script, 'test/image-functions.sh'].map((path) => readFileSync(packageFile(path), 'utf8'))
+  return testCache.produce(`images-${keyOf(texts, args, process.arch)}`, async (out) => {
     await installPackages('mmdebstrap', 'debian-archive-keyring', 'umoci')
-    await runProcess(contained([script, out], { alone: true }), { timeoutMs: 900_000 })
+    await runProcess(contained([packageFile(script), out, ...args], { alone: true }), { timeoutMs: 900_000 })
   })
+}
+
+/** Paths of the OCI archives of nginx and PostgreSQL. */
+export const imageArchives = async (): Promise<{ nginx: string; postgres: string }> => {
+  const dir = await assembledImages('test/in-use/make-images.sh')
   return { nginx: join(dir, 'nginx.tar'), postgres: join(dir, 'postgres.tar') }
 }

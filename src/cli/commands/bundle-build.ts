@@ -19,9 +19,10 @@ export const bundleBuild = defineCommand({
     { flags: '--from <folder>', about: 'Take the programs of Kubernetes from this folder, for a version that is not pinned' },
     {
       flags: '--with <add-on>',
-      about: 'Include an add-on or another etcd: metallb, metrics-server, local-path, network-policies, etcd-3.7. Can be repeated',
+      about:
+        'Include an add-on or another etcd: metallb, metrics-server, local-path, network-policies, etcd-3.5, etcd-3.7. Can be repeated',
       kind: 'list',
-      choices: ['metallb', 'metrics-server', 'local-path', 'network-policies', 'etcd-3.7'],
+      choices: ['metallb', 'metrics-server', 'local-path', 'network-policies', 'etcd-3.5', 'etcd-3.7'],
     },
     outputFlag(['text', 'json', 'yaml', 'events'], 'The result'),
   ],

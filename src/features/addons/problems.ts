@@ -30,7 +30,7 @@ suits your plugin, list its manifest in spec.addons.manifests.`,
     message: 'quorate compiles {names} from Go modules, and this computer has no Go 1.21 or newer',
     remedy:
       'install Go (https://go.dev/dl/), or import a bundle from a computer that has it; for an add-on, you can also use its chart in spec.addons.charts',
-    explain: `quorate installs only programs whose digests it knows. For some add-ons and etcd 3.7, it knows those of their sources, and not those
+    explain: `quorate installs only programs whose digests it knows. For some add-ons, etcd 3.5 and 3.7, it knows those of their sources, and not those
 of their official images. The other programs still come from their releases.`,
     exit: 2,
   },

@@ -28,13 +28,16 @@ export const withoutMachineKeep = (text: string, names?: readonly string[]): str
   )
 }
 
-/** Removes one field of spec.keep, and spec.keep itself with its last field. */
-const withoutKeptField = (text: string, field: string): string => {
+/** Removes one field of a section of spec, and the section itself with its last field. */
+const withoutField = (text: string, section: string, field: string): string => {
   const spec = parseDocument(text).get('spec', true)
-  const keep = isMap(spec) ? spec.get('keep', true) : undefined
-  if (!isMap(spec) || !isMap(keep) || !keep.has(field)) return text
-  return without(text, keep.items.length === 1 ? cutOf(text, spec, 'keep') : cutOf(text, keep, field))
+  const map = isMap(spec) ? spec.get(section, true) : undefined
+  if (!isMap(spec) || !isMap(map) || !map.has(field)) return text
+  return without(text, map.items.length === 1 ? cutOf(text, spec, section) : cutOf(text, map, field))
 }
+
+/** Then the cluster has the default version of etcd. */
+export const withoutEtcdVersion = (text: string): string => withoutField(text, 'etcd', 'version')
 
 /** Gives the kept image of kube-proxy the tag of a version. */
 const withProxyVersion = (text: string, version: string): string => {
@@ -49,6 +52,6 @@ const withProxyVersion = (text: string, version: string): string => {
  * kube-proxy keeps its mode and gets that version.
  */
 export const withoutKeptPrograms = (text: string, proxyVersion?: string): string => {
-  const rest = withoutKeptField(withoutMachineKeep(text), 'unverifiedKubelets')
-  return proxyVersion ? withProxyVersion(rest, proxyVersion) : withoutKeptField(rest, 'kubeProxy')
+  const rest = withoutField(withoutMachineKeep(text), 'keep', 'unverifiedKubelets')
+  return proxyVersion ? withProxyVersion(rest, proxyVersion) : withoutField(rest, 'keep', 'kubeProxy')
 }

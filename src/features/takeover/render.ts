@@ -3,9 +3,10 @@ import { etcdMinorOf, etcdPartOf } from '../../config/etcd-versions.js'
 import { type Cluster, entriesOf, type MachineSpec } from '../../model/cluster.js'
 import { apiServerPort, isColocated } from '../../render/endpoint.js'
 import type { KubeletPart } from '../../render/kubelet-parts.js'
+import { limitsBackOff } from './model.js'
 
 /** Without files for its serving certificate, the kubelet continues with the one that it has signed itself, or has requested. */
-export const keptKubelet = (_: Cluster, { keep, roles }: MachineSpec): KubeletPart =>
+export const keptKubelet = (cluster: Cluster, { keep, roles }: MachineSpec): KubeletPart =>
   keep
     ? {
         config: {
@@ -17,7 +18,9 @@ export const keptKubelet = (_: Cluster, { keep, roles }: MachineSpec): KubeletPa
           shutdownGracePeriod: '0s',
           shutdownGracePeriodCriticalPods: '0s',
           // The default of Kubernetes. Only static pods of the control plane need quorate's short pause.
-          ...(roles.includes('control-plane') ? {} : { crashLoopBackOff: { maxContainerRestartPeriod: '5m0s' } }),
+          ...(roles.includes('control-plane') || !limitsBackOff(cluster)
+            ? {}
+            : { crashLoopBackOff: { maxContainerRestartPeriod: '5m0s' } }),
         },
       }
     : {}

@@ -44,6 +44,14 @@ the present version. When the last member has the new version, the data changes 
 Nothing was changed.`,
     exit: 2,
   },
+  'Q4165 kubelets-too-old': {
+    title: 'Kubelets are too old for this upgrade',
+    message: 'a kubelet runs v1.{minor}, which Kubernetes does not support with API servers of {to}',
+    remedy: 'upgrade the kubelets first: quorate upgrade --to {from}',
+    explain: `An upgrade changes the API servers before the kubelets, and a kubelet may be at most three minor versions older than
+they are. Nothing was changed.`,
+    exit: 2,
+  },
   'Q4153 cluster-unhealthy': {
     title: 'Cluster not healthy enough for this change',
     message: '{failed} of {total} checks fail: {first}',

@@ -1,7 +1,7 @@
 import { z } from 'zod'
 import { flags } from './kinds.js'
 
-export const etcdMinors = ['3.6', '3.7'] as const
+export const etcdMinors = ['3.5', '3.6', '3.7'] as const
 export type EtcdMinor = (typeof etcdMinors)[number]
 export const defaultEtcdMinor: EtcdMinor = '3.6'
 

@@ -10,6 +10,11 @@ export const machineKeepSettings = {
         .string()
         .regex(/^(\/[\w.+-]+)+$/, 'an absolute path of letters, digits and ._+-')
         .meta({ description: 'Path of the kubelet program that runs on this machine.' }),
+      kubeletVersion: z
+        .string()
+        .regex(/^v1\.\d+\.\d+$/, 'a version such as v1.33.4')
+        .meta({ description: 'The version of that kubelet, if it has an older minor version than the control plane.' })
+        .optional(),
       cgroupDriver: z.enum(['systemd', 'cgroupfs']).meta({ description: 'The cgroup driver of its kubelet and its containerd.' }),
       serverTLSBootstrap: flag('The kubelet requests its serving certificate from the cluster, instead of signing it itself.'),
       apiOnAllAddresses: flag('Its API server listens on all addresses of the machine, unless a load balancer there needs the same port.'),

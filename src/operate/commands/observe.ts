@@ -45,7 +45,7 @@ export interface ObservedCluster extends Pick<Survey, 'unexamined'> {
   kubeconfig: string
 }
 
-const oldestVersion = 'v1.30.0'
+const oldestVersion = 'v1.27.0'
 
 /** Throws cluster-not-observable and cluster-built-by-quorate. */
 const credentialsOf = async (survey: Survey, { hosts, machineOf }: Reach, host: string): Promise<Credentials> => {
@@ -69,7 +69,7 @@ const credentialsOf = async (survey: Survey, { hosts, machineOf }: Reach, host: 
   if (!survey.api?.nodes) throw refusal(`its nodes cannot be listed: ${reasonAbout(survey.api ? 'nodes' : 'the API')}`)
   if (!survey.etcd) throw refusal(`its etcd does not respond: ${reasonAbout('etcd')}`)
   const version = survey.api.version?.replace(/[-+].*/, '') ?? ''
-  if (compareVersions(version, oldestVersion) < 0) throw refusal(`it runs Kubernetes ${version}, and quorate needs 1.30 or later`)
+  if (compareVersions(version, oldestVersion) < 0) throw refusal(`it runs Kubernetes ${version}, and quorate needs 1.27 or later`)
   const etcd = await readEtcdLogin(machineOf(first), first)
   return { api: tls, ...(etcd ? { etcd } : {}) }
 }

@@ -1,6 +1,7 @@
 import { withKubernetesVersion } from '../../config/edit-version.js'
 import { nextVersion } from '../../config/version-change.js'
-import { withoutKeptPrograms } from '../../features/takeover/config.js'
+import { firstCurrentMinor, parseVersion } from '../../config/versions.js'
+import { withoutEtcdVersion, withoutKeptPrograms } from '../../features/takeover/config.js'
 import { keepsPrograms } from '../../features/takeover/model.js'
 import { keepsProxyMode } from '../../features/takeover/operate/proxy-mode.js'
 import type { Cluster } from '../../model/cluster.js'
@@ -66,7 +67,11 @@ const resolve = async (file: string, request: UpgradeRequest): Promise<Upgrade> 
   const versions = chooseVersion(running, last, { to: to ?? staysAt, back })
   // An interrupted upgrade has decided that already, and its API may be down.
   const proxyVersion = isBegun || back || (await keepsProxyMode(target, request)) ? versions.to : undefined
-  const edited = await editClusterFile(file, (text) => withoutKeptPrograms(withKubernetesVersion(text, versions.to), proxyVersion))
+  // etcd 3.5 ends with the version with which kubeadm ends it.
+  const endsOldEtcd = !back && cluster.etcd.version === '3.5' && parseVersion(versions.to).minor >= firstCurrentMinor
+  const edited = await editClusterFile(file, (text) =>
+    withoutKeptPrograms(withKubernetesVersion(endsOldEtcd ? withoutEtcdVersion(text) : text, versions.to), proxyVersion),
+  )
   return { versions, after: targetOf(edited.cluster, target.state.place), inFile: cluster, save: edited.save }
 }
 

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { parseVersion } from '../../config/versions.js'
-import { releasedMachines } from '../../features/takeover/model.js'
-import type { Problem } from '../../model/problem.js'
+import { kubeletSkew, parseVersion } from '../../config/versions.js'
+import { oldestKubeletMinor, releasedMachines } from '../../features/takeover/model.js'
+import { type Problem, problem } from '../../model/problem.js'
 import { phase, type Stage } from '../../plan/phases.js'
 import { requireApi } from '../../steps/ask-api.js'
 import type { StepWork } from '../../steps/step.js'
@@ -33,6 +33,8 @@ export const examineVersionChange = async ({ baseline, session }: Context): Prom
     return []
   }
   const { minor } = parseVersion(change.to)
+  const oldest = oldestKubeletMinor(baseline.applied?.cluster ?? baseline.cluster)
+  if (minor - oldest > kubeletSkew) return [problem('kubelets-too-old', { minor: oldest, from: change.from, to: change.to })]
   // A guard refuses the upgrade of a cluster that is not healthy.
   if (minor === parseVersion(change.from).minor || baseline.checks.length === 0 || failuresOf(baseline).length > 0) return []
   await warnOfDeprecatedRequests(connections?.apiServers.values() ?? [], minor, ctx.emit)

@@ -18,6 +18,7 @@ export const removalScript = (authorities: readonly string[]): string =>
       written: filesOfManagers.join(' '),
     },
     'leave/containers.sh',
+    'leave/plugins.sh',
   )
 
 /** Removes all parts of a cluster from a host, and restores the previous state. `authorities` identifies the cluster. */

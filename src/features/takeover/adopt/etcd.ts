@@ -1,6 +1,6 @@
 import { posix } from 'node:path'
 import { versionOfProgram } from '../../../bundle/pins.js'
-import { etcdPartOf, upgradesFrom } from '../../../config/etcd-versions.js'
+import { etcdPartOf } from '../../../config/etcd-versions.js'
 import type { ExternalEtcd } from '../../../model/cluster.js'
 import { pkiDir } from '../../../model/managed-file.js'
 import { defaultEtcdMinor, type EtcdMinor, etcdMinors } from '../../../model/settings/etcd.js'
@@ -10,7 +10,8 @@ import type { Draft } from './draft.js'
 import { fileOfFlag } from './flag-files.js'
 import { flagOf, type Manifest } from './manifest.js'
 
-const oldest = upgradesFrom[5] ?? ''
+/** The first one with /livez and /readyz. */
+const oldest = '3.5.11'
 
 const compare = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true })
 const minorOf = (version: string): string => version.split('.').slice(0, 2).join('.')

@@ -1,5 +1,5 @@
 import { ownProcessor } from '../../../base/processor.js'
-import { isSupported, parseVersion, supportedVersions } from '../../../config/versions.js'
+import { isSupported, kubeletSkew, parseVersion, supportedMinors, supportedVersions } from '../../../config/versions.js'
 import { nodeAddressOf } from '../../../doctor/live/topology.js'
 import { pacemakerRuns } from '../../../doctor/pacemaker/hosts.js'
 import { pkiDir } from '../../../model/managed-file.js'
@@ -8,10 +8,11 @@ import { supportedSystems } from '../../../preflight/rules/system.js'
 import { type Draft, hostsWith, type Obstacle } from './draft.js'
 import { flaggedComponents } from './flag-files.js'
 import { staticPods } from './kubeadm-defaults.js'
-import { kubeletConfigOf } from './kubelet.js'
+import { kubeletConfigOf, kubeletVersionOf } from './kubelet.js'
 import { manifestOn, manifestPath } from './manifest.js'
 
 const stay = 'go on with its own tools'
+const observe = 'As it is, quorate adopt --observe checks it, drills it and saves backups'
 
 const distributions: readonly [name: string, sign: RegExp][] = [
   ['k3s', /k3s/],
@@ -39,7 +40,8 @@ const distributionOf = ({ live }: SurveyedHost): string | undefined => {
 /** Why this is no kubeadm cluster whose settings could be read. The other obstacles would only follow from these. */
 export const otherKind = (survey: Survey): Obstacle[] => {
   const [name] = survey.hosts.flatMap((host) => distributionOf(host) ?? [])
-  if (name) return [{ what: `the cluster was installed with ${name}, and quorate takes over only clusters of plain kubeadm`, next: stay }]
+  const next = name === 'Kubespray' ? `${stay}. ${observe}` : stay
+  if (name) return [{ what: `the cluster was installed with ${name}, and quorate takes over only clusters of plain kubeadm`, next }]
   const servers = survey.hosts.flatMap((host) => programOf(host, 'kube-apiserver') ?? [])
   if (servers.length > 0 && servers.every(({ manifest }) => !manifest))
     return [{ what: 'the cluster was installed from binaries: its API servers are no static pods of kubeadm', next: stay }]
@@ -67,7 +69,10 @@ export const checkFoundation = (draft: Draft): string => {
   if (!isSupported(version))
     obstacles.push({
       what: `the cluster runs Kubernetes ${version}, and quorate installs ${supportedVersions}`,
-      next: 'upgrade it with kubeadm first',
+      next:
+        parseVersion(version).minor < Math.min(...supportedMinors)
+          ? `upgrade it with kubeadm to v1.${supportedMinors[0]} first. ${observe}`
+          : observe,
     })
   for (const { name, address, reason } of survey.unreached?.filter(
     ({ roles }) => roles.includes('worker') || roles.includes('control-plane'),
@@ -80,12 +85,13 @@ export const checkFoundation = (draft: Draft): string => {
   for (const host of hosts) {
     const refuse = (what: string, next: string): void => void obstacles.push({ machine: host.name, what, next })
     const node = survey.api?.nodes?.find(({ metadata }) => metadata.name === host.name)
-    const { containerRuntimeVersion = 'containerd', kubeletVersion = version } = node?.status?.nodeInfo ?? {}
+    const { containerRuntimeVersion = 'containerd' } = node?.status?.nodeInfo ?? {}
     const [runtime] = containerRuntimeVersion.split(':')
     const { os, processor } = host.live
     const [system = '', release = ''] = os.split(' ')
     const releases = supportedSystems[system]
-    if (!releases) refuse(`it runs ${os}, and quorate installs on Debian and Ubuntu`, 'replace the machine')
+    if (!releases)
+      refuse(`it runs ${os}, and quorate installs on Debian and Ubuntu`, 'join such a machine with kubeadm, and remove this one')
     else if (Number.parseFloat(release) < Number(releases[0]))
       refuse(`it runs ${os}, and quorate needs ${releases[0]} or later`, 'upgrade its operating system')
     if (processor !== ownProcessor())
@@ -98,8 +104,12 @@ export const checkFoundation = (draft: Draft): string => {
         `its container runtime is ${runtimes[runtime] ?? runtime}, and quorate supports only containerd`,
         'migrate the node to containerd',
       )
-    if (parseVersion(kubeletVersion).minor !== parseVersion(version).minor)
-      refuse(`its kubelet has ${kubeletVersion}, and the API server ${version}`, 'complete the upgrade with kubeadm')
+    const { kubeletVersion, lag } = kubeletVersionOf(draft, host)
+    if (lag < 0 || lag > kubeletSkew)
+      refuse(
+        `its kubelet has ${kubeletVersion}, which Kubernetes does not support with an API server of ${version}`,
+        lag < 0 ? 'complete the upgrade of the control plane with kubeadm' : 'drain the node, and upgrade its kubelet',
+      )
     if (!node) continue
     const address = nodeAddressOf(node)
     if (address && address !== host.machine.address)

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Mapping } from '../../../base/merge.js'
 import { type OwnedField, ownedByKubelet } from '../../../config/owned-fields.js'
+import { parseVersion } from '../../../config/versions.js'
 import type { MachineSpec } from '../../../model/cluster.js'
 import { processOf, textOf } from '../../../model/survey.js'
 import { dnsServiceIp } from '../../../render/subnet.js'
@@ -15,6 +16,13 @@ export interface KubeletSettings {
 }
 
 export const kubeletConfigOf = (host: Host): Mapping | undefined => mappingIn(textOf(host, processOf(host, 'kubelet')?.flags.config))
+
+/** `lag`: by how many minor versions it is older than the API server. */
+export const kubeletVersionOf = ({ survey: { api } }: Draft, { name }: Host): { kubeletVersion: string; lag: number } => {
+  const { nodes = [], version = '' } = api ?? {}
+  const reported = nodes.find(({ metadata }) => metadata.name === name)?.status?.nodeInfo?.kubeletVersion ?? version
+  return { kubeletVersion: reported.replace(/[-+].*/, ''), lag: parseVersion(version).minor - parseVersion(reported).minor }
+}
 
 /** Those of kubeadm (componentconfigs/kubelet.go). quorate finds the file of systemd-resolved itself. */
 const usualFields = ({ serviceSubnet, dnsDomain }: Network): Mapping => ({
@@ -100,6 +108,7 @@ export const kubeletSettings = (draft: Draft, host: Host, network: Network): Kub
       )
     )
   }
+  const { kubeletVersion, lag } = kubeletVersionOf(draft, host)
   const bootstraps = String(flags['rotate-server-certificates'] ?? given.serverTLSBootstrap) === 'true'
   return {
     config: {
@@ -114,6 +123,7 @@ export const kubeletSettings = (draft: Draft, host: Host, network: Network): Kub
     extraArgs: Object.fromEntries(Object.entries(flags).filter(isOwners)),
     keep: {
       kubelet: executable.replace(/ \(deleted\)$/, ''),
+      ...(lag > 0 ? { kubeletVersion } : {}),
       cgroupDriver: (flags['cgroup-driver'] ?? given.cgroupDriver) === 'systemd' ? 'systemd' : 'cgroupfs',
       ...(bootstraps ? { serverTLSBootstrap: true } : {}),
     },

@@ -129,4 +129,20 @@ cluster file.`,
 another release of quorate.`,
     exit: 2,
   },
+  'Q1903 setting-needs-other-version': {
+    title: 'A setting does not fit the version of Kubernetes',
+    message: '{setting} needs Kubernetes {needed}, and the file has {found}',
+    remedy: '{remedy}',
+    explain: `kubeadm starts etcd with flags that only some versions of etcd know. The hardened profile needs a format of the API
+server that is stable from 1.34.`,
+    exit: 2,
+  },
+  'Q1904 old-kubernetes-version': {
+    title: 'Old version of Kubernetes',
+    message: 'Kubernetes {found} gets no more security fixes',
+    remedy: 'upgrade one minor version at a time, to v1.{current} or later: quorate upgrade --to {next}.PATCH',
+    explain: `quorate runs this version so that it can take an old cluster over and upgrade it. Until then, a crashed program of the
+control plane may wait up to five minutes for its next start, as with kubeadm.`,
+    exit: 2,
+  },
 } satisfies CodeEntries

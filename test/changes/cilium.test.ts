@@ -1,0 +1,37 @@
+import { readFileSync, writeFileSync } from 'node:fs'
+import { expect, it, vi } from 'vitest'
+import { parseDocument } from 'yaml'
+import { exampleInLab, patience } from '../plugins/in-a-lab.js'
+import { pluginOf } from '../plugins/plugins.js'
+
+const settingsOfKernel = () =>
+  ['unprivileged_bpf_disabled', 'timer_migration'].map((name) => readFileSync(`/proc/sys/kernel/${name}`, 'utf8'))
+const before = settingsOfKernel()
+const { name, file, ok, down, write, kubectl, pods, answerOf, expectWorking } = await exampleInLab(await pluginOf('cilium'))
+
+const expectDenied = async (): Promise<void> => {
+  const policy = { apiVersion: 'networking.k8s.io/v1', kind: 'NetworkPolicy', metadata: { name: 'deny' }, spec: { podSelector: {} } }
+  const [one, other] = await pods()
+  await kubectl('create', '-f', write('deny', JSON.stringify(policy)))
+  await vi.waitFor(async () => expect(await answerOf(one, other.address, 8080)).toBeUndefined(), patience)
+  await kubectl('delete', 'networkpolicy', 'deny')
+  await expectWorking()
+}
+
+it('enforces a NetworkPolicy', expectDenied)
+
+it('switches to the hardened profile', async () => {
+  const doc = parseDocument(readFileSync(file, 'utf8'))
+  doc.setIn(['spec', 'security'], { profile: 'hardened' })
+  writeFileSync(file, String(doc))
+  await ok('up', file)
+  await kubectl('-n', 'kube-system', 'rollout', 'restart', 'daemonset/cilium')
+  await kubectl('-n', 'kube-system', 'rollout', 'status', 'daemonset/cilium', '--timeout=300s')
+  await expectWorking()
+  await expectDenied()
+})
+
+it('is removed without a trace, and has not changed the kernel of this computer', async () => {
+  await down(name)
+  expect(settingsOfKernel()).toEqual(before)
+})

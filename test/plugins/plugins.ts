@@ -1,0 +1,45 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { parse } from 'yaml'
+import { keyOf } from '../../src/bundle/digest.js'
+import { runProcess } from '../../src/machine/process.js'
+import { packageFile } from '../../src/package.js'
+import { assembledImages, testCache } from '../in-use/images.js'
+
+export type PluginName = 'cilium' | 'flannel'
+
+/** By the name of their archive. */
+const references = {
+  cilium: (version) => ({ cilium: `quay.io/cilium/cilium:v${version}`, 'operator-generic': `quay.io/cilium/operator-generic:v${version}` }),
+  flannel: (version) => ({
+    flannel: `ghcr.io/flannel-io/flannel:v${version}`,
+    'flannel-cni-plugin': 'ghcr.io/flannel-io/flannel-cni-plugin:v1.10.0-flannel1',
+  }),
+}
+
+/** Envoy is no Go program, so these clusters have no proxy for policies of layer 7. */
+const ownValues = { cilium: { l7Proxy: false, envoy: { enabled: false } }, flannel: {} }
+
+/**
+ * A network plugin in the version of its example, with upstream's programs and chart. `spec` is that of the example, with the path of the chart
+ * in place of its repository. The first call on a computer compiles it.
+ */
+export const pluginOf = async (name: PluginName) => {
+  const { spec } = parse(readFileSync(packageFile(`examples/${name}.yaml`), 'utf8'))
+  const [{ repository, chart, version: named, values, ...release }] = spec.addons.charts
+  const version = named.replace(/^v/, '')
+  const script = packageFile('test/plugins/compile.sh')
+  const compiled = await testCache.produce(`${name}-${version}-${keyOf(readFileSync(script, 'utf8'), process.arch)}`, async (out) => {
+    await runProcess([script, name, version, out], { timeoutMs: 3_600_000 })
+  })
+  const folder = await assembledImages('test/plugins/make-images.sh', name, join(compiled, 'root'))
+  const own = { ...release, path: join(compiled, 'chart'), values: { ...values, ...ownValues[name] } }
+  return {
+    name,
+    chart: own,
+    spec: { ...spec, addons: { charts: [own] } },
+    images: Object.entries(references[name](version)).map(([file, reference]) => ({ archive: join(folder, `${file}.tar`), reference })),
+  }
+}
+
+export type Plugin = Awaited<ReturnType<typeof pluginOf>>
