@@ -22,3 +22,12 @@ export const etcdOf = (version: string): Promise<string> =>
     etcdctl: 'go.etcd.io/etcd/etcdctl/v3',
     etcdutl: 'go.etcd.io/etcd/etcdutl/v3',
   })
+
+export const containerdOf = (version: string): Promise<string> =>
+  goPrograms(
+    'containerd',
+    version,
+    Object.fromEntries(
+      ['containerd', 'containerd-shim-runc-v2', 'ctr'].map((name) => [name, `github.com/containerd/containerd/cmd/${name}`]),
+    ),
+  )

@@ -1,11 +1,13 @@
 import { existsSync } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
+import { copyFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { openLab } from '../../src/lab/lab.js'
 import { inNamespace } from '../../src/lab/network.js'
 import type { MachineSpec, Role } from '../../src/model/cluster.js'
 import { machinesOnly } from '../lab/support.js'
-import { machineImages } from './programs.js'
+import type { Habits } from './habits.js'
+import { machineImages, sudoPackage } from './programs.js'
 import type { Release } from './releases.js'
 
 export const virtualIp = '10.99.0.10'
@@ -28,12 +30,13 @@ const worker = host('w-1', 31, 'node', 'worker')
 export const shapes = {
   three: [balancer(1), balancer(2), controlPlane(1), controlPlane(2), controlPlane(3), worker],
   single: [controlPlane(1), controlPlane(2, 'spare'), controlPlane(3, 'spare'), worker],
+  colocated: [controlPlane(1), controlPlane(2), controlPlane(3), worker],
   pair: [controlPlane(1), worker],
 }
 export type Shape = keyof typeof shapes
 
 /** Lab machines that stand for somebody's hosts. Nothing runs before `boot`. */
-export const openHosts = (shape: Shape, release: Release, name: string, stateRoot: string) => {
+export const openHosts = (shape: Shape, release: Release, name: string, stateRoot: string, habits: Habits = {}) => {
   const hosts = shapes[shape]
   const lab = openLab({ ...machinesOnly(name, 0, '10.99.0.0/24'), machines: hosts }, stateRoot)
   const [sshConfig, names] = [join(lab.paths.dir, 'ssh_config'), join(lab.paths.dir, 'hosts')]
@@ -42,10 +45,10 @@ export const openHosts = (shape: Shape, release: Release, name: string, stateRoo
     (await lab.fleet.machine(machine).sh(`set -e\n${script}`, { timeoutMs: 300_000 })).stdout
 
   const boot = async (): Promise<void> => {
-    const images = await machineImages(release)
+    const images = await machineImages(release, habits)
     await lab.prepare(undefined, { pulls: false })
     const aliases = hosts.map((one) => `Host ${one.name}\n  HostKeyAlias ${one.address}\n`).join('')
-    const login = `User root\n  IdentityFile ${lab.paths.identity}\n  UserKnownHostsFile ${lab.paths.knownHosts}`
+    const login = `User ${habits.user ?? 'root'}\n  IdentityFile ${lab.paths.identity}\n  UserKnownHostsFile ${lab.paths.knownHosts}`
     await writeFile(sshConfig, `${aliases}Host *\n  ${login}\n  KexAlgorithms curve25519-sha256\n`)
     await writeFile(names, `127.0.0.1 localhost\n${hosts.map((one) => `${one.address} ${one.name}\n`).join('')}`)
     await Promise.all(
@@ -53,9 +56,39 @@ export const openHosts = (shape: Shape, release: Release, name: string, stateRoo
         const isNew = !existsSync(lab.paths.machine(one.name).written)
         await lab.boot(one.name, images[one.kind])
         // A lab notes its bundle there.
-        if (isNew) await sh(one.name, 'rm -r /var/lib/quorate')
+        if (!isNew) return
+        await sh(one.name, 'rm -r /var/lib/quorate')
+        await addUser(one.name)
       }),
     )
+  }
+
+  /** Replaces a host by one with Debian alone. */
+  const reinstall = async (machine: string): Promise<void> => {
+    await lab.remove(machine)
+    await lab.boot(machine, (await machineImages(release, habits)).spare)
+    await sh(machine, 'rm -r /var/lib/quorate')
+    await addUser(machine)
+  }
+
+  const addUser = async (machine: string): Promise<void> => {
+    const { user } = habits
+    if (!user) return
+    await copyFile(await sudoPackage(), join(lab.paths.machine(machine).root, 'root/sudo.deb'))
+    await sh(
+      machine,
+      `dpkg -i /root/sudo.deb; useradd -m -p '*' -s /bin/bash ${user}; echo '${user} ALL=(ALL) NOPASSWD:ALL' > /etc/sudoers.d/${user}
+install -D -o ${user} -m 600 /root/.ssh/authorized_keys /home/${user}/.ssh/authorized_keys`,
+    )
+  }
+
+  /** A container that reboots only ends. This starts it again while `work` runs. */
+  const withRestarts = async <T>(work: Promise<T>): Promise<T> => {
+    const images = await machineImages(release, habits)
+    const ended = work.then(Boolean, Boolean).then(() => true)
+    while (!(await Promise.race([ended, sleep(500, false)])))
+      for (const { name, kind } of hosts) if (!(await lab.isRunning(name))) await lab.boot(name, images[kind])
+    return work
   }
 
   const mounts = 'mount --bind "$1" /etc/ssh/ssh_config && mount --bind "$2" /etc/hosts && shift 2 && exec "$@"'
@@ -64,7 +97,10 @@ export const openHosts = (shape: Shape, release: Release, name: string, stateRoo
     release,
     hosts,
     lab,
+    habits,
     boot,
+    reinstall,
+    withRestarts,
     sh,
     /** Runs the owner's kubectl on cp-1. `words` is shell text. */
     kubectl: (words: string): Promise<string> => sh('cp-1', `kubectl --kubeconfig /root/.kube/config ${words}`),

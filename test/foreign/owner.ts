@@ -4,6 +4,7 @@ import { afterAll, expect, vi } from 'vitest'
 import type { Event } from '../../src/model/event.js'
 import { type Ended, quorate, type RunOptions } from '../lab/quorate.js'
 import { labState } from '../lab/support.js'
+import type { Habits } from './habits.js'
 import { openHosts, type Shape } from './hosts.js'
 import { bundled, type Release, unpinned } from './releases.js'
 import { startCluster } from './saved.js'
@@ -11,10 +12,10 @@ import { startCluster } from './saved.js'
 export const patience = { timeout: 180_000, interval: 1000 }
 
 /** A cluster that kubeadm built, and the computer of its owner, for a test file. Call `start` first. It is removed at the end of the file. */
-export const ownersCluster = (shape: Shape, labName: string, release: Release = unpinned) => {
+export const ownersCluster = (shape: Shape, labName: string, release: Release = unpinned, habits: Habits = {}) => {
   const { root, clean } = labState(labName)
   const cwd = mkdtempSync(join(root, 'owner-'))
-  const on = openHosts(shape, release, labName, root)
+  const on = openHosts(shape, release, labName, root, habits)
   afterAll(async () => {
     await on.lab.fleet.close()
     await clean()
@@ -70,13 +71,20 @@ export const ownersCluster = (shape: Shape, labName: string, release: Release = 
     }
   }
 
+  /** Gives quorate the programs of a version, which it would otherwise download. */
+  const provide = async ({ version, programs }: Release): Promise<void> => {
+    if (version !== bundled.version)
+      await ends(0, ['bundle', 'build', version, '--from', await programs(), '--source', 'modules'], { prefix: [] })
+  }
+
   const start = async (): Promise<void> => {
-    if (release.version !== bundled.version)
-      await ends(0, ['bundle', 'build', release.version, '--from', await release.programs(), '--source', 'modules'], { prefix: [] })
+    await provide(release)
     await startCluster(on)
     before = await lasting()
     await vi.waitFor(expectUndisturbed, patience)
   }
 
-  return { ...on, cwd, start, run, ends, ok, killedAt, expectUndisturbed }
+  return { ...on, cwd, provide, start, run, ends, ok, killedAt, expectUndisturbed }
 }
+
+export type Owner = ReturnType<typeof ownersCluster>

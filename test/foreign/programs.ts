@@ -9,9 +9,20 @@ import { libraryClosure } from '../../src/bundle/libraries.js'
 import { type ImageSpec, writeImage } from '../../src/bundle/oci-image.js'
 import { defaults } from '../../src/config/defaults.js'
 import type { LabImage } from '../../src/lab/image.js'
+import { runProcess } from '../../src/machine/process.js'
 import { packageFile } from '../../src/package.js'
+import { containerdOf } from '../go-programs.js'
 import { testCache } from '../in-use/images.js'
+import type { Habits } from './habits.js'
 import type { Release } from './releases.js'
+
+const minutes = { timeoutMs: 300_000 }
+
+/** Path of Debian's package of sudo, which the machines lack. */
+export const sudoPackage = async (): Promise<string> => {
+  const download = (out: string) => runProcess(['sh', '-c', 'cd "$0" && apt-get download sudo && mv sudo_*.deb sudo.deb', out], minutes)
+  return join(await testCache.produce(`sudo-${process.arch}`, async (out) => void (await download(out))), 'sudo.deb')
+}
 
 /** Text of a file in files/. */
 export const ownersFile = (name: string): string => readFileSync(packageFile(`test/foreign/files/${name}`), 'utf8')
@@ -20,7 +31,13 @@ export const ownersFile = (name: string): string => readFileSync(packageFile(`te
  * The images under the names that kubeadm expects. CoreDNS, and by default etcd, are those of the bundle, so they can be newer than their tags say. Like the
  * official image, that of kube-proxy has iptables and nft.
  */
-const imagesOf = async (release: Release, kubernetes: string, { binaries }: Bundle, rootfs: string): Promise<ImageSpec[]> => {
+const imagesOf = async (
+  release: Release,
+  { entry }: Habits,
+  kubernetes: string,
+  { binaries }: Bundle,
+  rootfs: string,
+): Promise<ImageSpec[]> => {
   const { version, tags } = release
   const etcd = (await release.etcd?.()) ?? dirname(binaries.etcd)
   const file = (path: string, source = binaries[basename(path)] ?? '') => ({ path, source, mode: 0o755 })
@@ -58,16 +75,24 @@ const imagesOf = async (release: Release, kubernetes: string, { binaries }: Bund
       reference: 'registry.example/podnet:1.0',
       files: [program('kubectl'), ...(await debian('/bin/sh', '/bin/ip', '/bin/mv', '/bin/sleep'))],
     },
+    ...(entry === 'static pods'
+      ? [
+          { reference: 'registry.example/haproxy:1.0', files: await debian('/usr/sbin/haproxy') },
+          { reference: 'registry.example/keepalived:1.0', files: await debian('/usr/sbin/keepalived', '/bin/sh', '/usr/bin/curl') },
+        ]
+      : []),
     { reference: 'registry.example/shop:1.0', files: [file('/agnhost'), ...(await debian('/bin/sh', '/usr/bin/curl'))] },
   ]
 }
 
 /** What the Debian packages of Kubernetes and containerd install. */
-const installPackages = async (layer: string, kubernetes: string, { binaries }: Bundle): Promise<void> => {
+const installPackages = async (layer: string, kubernetes: string, { binaries }: Bundle, habits: Habits): Promise<void> => {
+  const containerd = habits.containerd ? await containerdOf(habits.containerd) : dirname(binaries.containerd)
   const own = (name: string): string => packageFile(`test/foreign/files/${name}`)
   const files = [
     ...['kubeadm', 'kubelet', 'kubectl'].map((name) => [`usr/bin/${name}`, join(kubernetes, name)]),
-    ...['containerd', 'containerd-shim-runc-v2', 'ctr', 'runc'].map((name) => [`usr/bin/${name}`, binaries[name]]),
+    ...['containerd', 'containerd-shim-runc-v2', 'ctr'].map((name) => [`usr/bin/${name}`, join(containerd, name)]),
+    ['usr/bin/runc', binaries.runc],
     ...['bridge', 'host-local', 'loopback', 'portmap'].map((name) => [`opt/cni/bin/${name}`, binaries[name]]),
     ...['kubelet.service', 'containerd.service'].map((name) => [`usr/lib/systemd/system/${name}`, own(name)]),
     ['usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf', own('10-kubeadm.conf')],
@@ -82,30 +107,38 @@ const installPackages = async (layer: string, kubernetes: string, { binaries }: 
  * What machines boot from: a `node` has the packages, the others have Debian alone. No machine can pull, so a `node` and a `spare` one have
  * all images in /var/lib/containerd, also that of a drill's probe.
  */
-export const machineImages = async (release: Release): Promise<Record<'node' | 'spare' | 'balancer', LabImage>> => {
+export const machineImages = async (release: Release, habits: Habits): Promise<Record<'node' | 'spare' | 'balancer', LabImage>> => {
   const bundle = await ensureBundle({ kubernetesVersion: defaults.kubernetesVersion, source: 'auto', emit: () => undefined })
   const { rootfs = '', binaries } = bundle
   const kubernetes = await release.programs()
   const recipe = ['../programs.ts', 'kubelet.service', 'containerd.service', '10-kubeadm.conf'].map(ownersFile)
-  const dir = await testCache.produce(`kubeadm-${keyOf(recipe, release.version, release.tags, rootfs, binaries)}`, async (out) => {
-    await mkdir(join(out, 'empty'))
-    await installPackages(join(out, 'layer'), kubernetes, bundle)
-    const { signal } = new AbortController()
-    const archive = join(out, 'image.tar')
-    await withImageStore(
-      out,
-      (name) => binaries[name] ?? '',
-      signal,
-      async (add) => {
-        for (const image of await imagesOf(release, kubernetes, bundle, rootfs)) {
-          await writeImage(archive, image)
-          await add(archive, signal)
-        }
-        for (const image of bundle.images) if (image.reference.includes('/agnhost:')) await add(image.archive, signal)
-      },
-    )
-    await rm(archive)
-  })
+  const dir = await testCache.produce(
+    `kubeadm-${keyOf(recipe, release.version, release.tags, habits.containerd, habits.entry, habits.plugin?.images, rootfs, binaries)}`,
+    async (out) => {
+      await mkdir(join(out, 'empty'))
+      await installPackages(join(out, 'layer'), kubernetes, bundle, habits)
+      const { signal } = new AbortController()
+      const archive = join(out, 'image.tar')
+      await withImageStore(
+        out,
+        (name) => binaries[name] ?? '',
+        signal,
+        async (add) => {
+          for (const image of await imagesOf(release, habits, kubernetes, bundle, rootfs)) {
+            await writeImage(archive, image)
+            await add(archive, signal)
+          }
+          for (const image of habits.plugin?.images ?? []) {
+            await rm(archive)
+            await runProcess(['skopeo', 'copy', `oci-archive:${image.archive}`, `docker-archive:${archive}:${image.reference}`], minutes)
+            await add(archive, signal)
+          }
+          for (const image of bundle.images) if (image.reference.includes('/agnhost:')) await add(image.archive, signal)
+        },
+      )
+      await rm(archive)
+    },
+  )
   const balancer = { rootfs, layer: join(dir, 'empty'), containerd: join(dir, 'empty'), digest: 'nothing' }
   const spare = { ...balancer, containerd: join(dir, 'root') }
   return { balancer, spare, node: { ...spare, layer: join(dir, 'layer') } }

@@ -49,3 +49,12 @@ export const withDefaultEtcd: Release = {
   tags: { ...tags, etcd: '3.7.0-0' },
   settings: [`dns: { imageTag: ${tags.coredns} }`],
 }
+
+/** conda-forge's build of an old version, with the etcd of its time. */
+export const ofPast = (version: string): Release => ({
+  version: `v${version}`,
+  programs: () => kubernetesOfConda(version),
+  etcd: () => etcdOf('3.5.21'),
+  tags: { ...tags, etcd: '3.5.21-0', pause: '3.10' },
+  settings: ['etcd: { local: { imageTag: 3.5.21-0 } }', `dns: { imageTag: ${tags.coredns} }`],
+})

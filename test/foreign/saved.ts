@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { keyOf } from '../../src/bundle/digest.js'
 import { runProcess } from '../../src/machine/process.js'
 import { awaitPods, buildWithKubeadm } from './build.js'
 import type { Hosts } from './hosts.js'
@@ -18,7 +19,7 @@ mv -T "$2.new" "$2"`
 export const startCluster = async (on: Hosts): Promise<void> => {
   const folder = process.env.QUORATE_TEST_SAVED
   if (!folder) return buildWithKubeadm(on)
-  const saved = join(folder, `${on.shape}-${on.release.version}`)
+  const saved = join(folder, `${on.shape}-${on.release.version}-${keyOf(on.habits)}`)
   const copy = (from: string, to: string) => runProcess(['sh', '-c', copyDisks, 'sh', from, to], { timeoutMs: 120_000 })
   if (existsSync(saved)) await copy(saved, on.lab.paths.dir)
   else {

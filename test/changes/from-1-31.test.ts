@@ -1,0 +1,36 @@
+import { beforeAll, expect, it } from 'vitest'
+import { etcdVersionsOf, expectServing, file, upgradeTo } from '../foreign/life.js'
+import { ownersCluster } from '../foreign/owner.js'
+import { ofPast, unpinned } from '../foreign/releases.js'
+import { inOrder } from '../lab/in-order.js'
+
+/** The oldest cluster that quorate takes over, with a worker that was left out of two upgrades. */
+const owner = ownersCluster('pair', 't-from-1-31', ofPast('1.31.4'), { containerd: '1.7.32', workerKubelet: '1.29.4' })
+
+inOrder()
+beforeAll(owner.start)
+
+it('is taken over without a restart of the application', async () => {
+  await owner.ok('adopt', 'root@cp-1', '--name', 'shop')
+  await owner.ok('apply', file)
+  await owner.expectUndisturbed()
+  await expectServing(owner)
+})
+
+it('names the next step of its upgrade, and the end of the pods under the old containerd', async () => {
+  const { err } = await owner.run(['upgrade', file, '--to', unpinned.version])
+  expect(err).toContain('quorate upgrade --to v1.32.')
+  expect(await owner.ok('upgrade', file, '--dry-run', '--accept-loss')).toMatch(
+    /does\s+not\s+take\s+over\s+the\s+containers\s+of\s+1\.7\.32/,
+  )
+})
+
+it.each(['1.32.3', '1.33.4'])('is upgraded to %s with the same etcd', async (version) => {
+  await upgradeTo(owner, ofPast(version))
+  expect(await etcdVersionsOf(owner)).toEqual(['3.5'])
+})
+
+it('is upgraded to 1.34 with etcd 3.6', async () => {
+  await upgradeTo(owner, unpinned)
+  expect(await etcdVersionsOf(owner)).toEqual(['3.6'])
+})

@@ -1,0 +1,20 @@
+import { expect, it } from 'vitest'
+import { takeoverAndLife, upgradeTo } from '../foreign/life.js'
+import { ownersCluster } from '../foreign/owner.js'
+import { bundled } from '../foreign/releases.js'
+import { pluginOf } from '../plugins/plugins.js'
+
+/** Cilium without kube-proxy, and a virtual IP from static pods, which stay the owner's. */
+const owner = ownersCluster('colocated', 't-home-lab', bundled, {
+  plugin: await pluginOf('cilium'),
+  entry: 'static pods',
+  cgroupDriver: 'systemd',
+})
+
+takeoverAndLife(owner)
+
+it('gets the containerd and the kubelet of quorate, and keeps its static pods', async () => {
+  await upgradeTo(owner, bundled)
+  expect(await owner.kubectl('-n kube-system get pods -o name')).toMatch(/haproxy-cp-1.*keepalived-cp-1/s)
+  expect(await owner.kubectl('-n kube-system get daemonsets -o name')).not.toContain('kube-proxy')
+})
