@@ -371,7 +371,7 @@ describe('a cluster with Pacemaker', () => {
 describe('what a cluster file cannot express', () => {
   it('is named all at once, without secrets', () => {
     const it = kubeadmCluster(3)
-    it.node('w-1').status.nodeInfo = { kubeletVersion: 'v1.33.5', containerRuntimeVersion: 'cri-o://1.33.0' }
+    it.node('w-1').status.nodeInfo = { kubeletVersion: 'v1.30.5', containerRuntimeVersion: 'cri-o://1.33.0' }
     it.host('cp-3').live.digests['/etc/kubernetes/pki/sa.pub'] = 'other'
     it.replaceFlag('kube-apiserver', 'secure-port', '8443', 'cp-1')
     it.replaceFlag('kube-scheduler', 'v', '5', 'cp-2')
@@ -390,7 +390,7 @@ describe('what a cluster file cannot express', () => {
     const found = refusals(it.survey)
     for (const expected of [
       /^w-1: .*CRI-O/,
-      /^w-1: .*v1\.33\.5/,
+      /^w-1: .*v1\.30\.5/,
       /^cp-3: sa\.pub/,
       /^cp-1: .*--secure-port=8443/,
       /^cp-2: kube-scheduler differs from that on cp-1 in --v/,

@@ -4,13 +4,13 @@ import { unknownVersion } from '../../src/config/rules/version.js'
 import { isSupported, versionOf } from '../../src/config/versions.js'
 import { chooseVersion } from '../../src/operate/state/version-record.js'
 
-it.each(['v1.34.0', 'v1.35.12', 'v1.36.3', 'v1.37.40'])('%s is supported, with a pinned probe', (version) => {
+it.each(['v1.31.14', 'v1.34.0', 'v1.35.12', 'v1.36.3', 'v1.37.40'])('%s is supported, with a pinned probe', (version) => {
   expect([isSupported(version), versionGiven(version.slice(1))]).toEqual([true, version])
   expect(['2.63.0', '2.66.1']).toContain(versionOf(version).agnhost)
 })
 
 it.each([
-  ['v1.33.4', 'v1.37.3'],
+  ['v1.30.4', 'v1.37.3'],
   ['v1.38.0', 'v1.37.3'],
   ['latest', 'v1.37.3'],
   ['v1.36', 'v1.36.3'],

@@ -15,7 +15,7 @@ on it: status, check, backup, drill, heal, kubectl and ssh.`,
     message: 'cannot observe a cluster from {host}: {reason}',
     remedy: 'name a control plane that runs: quorate adopt --observe USER@HOST. To see what is there: quorate doctor --ssh {host}',
     explain: `To observe a cluster, quorate needs a control plane with /etc/kubernetes/admin.conf, an API server that responds, and
-Kubernetes 1.30 or later. quorate doctor --ssh needs none of these.`,
+Kubernetes 1.27 or later. quorate doctor --ssh needs none of these.`,
     exit: 1,
   },
   'Q8303 observed-name-taken': {
