@@ -1,5 +1,6 @@
 import { copyFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { vi } from 'vitest'
 import { until } from '../../src/base/until.js'
 import { runProcess } from '../../src/machine/process.js'
 import { kubernetesOfConda } from '../conda.js'
@@ -9,9 +10,9 @@ import type { Hosts } from './hosts.js'
 import { ownersFile } from './programs.js'
 
 /** The machines are containers, with fewer processors and kernel modules than kubeadm asks for. */
-const anyway = '--ignore-preflight-errors=all'
+export const anyway = '--ignore-preflight-errors=all'
 
-const put = ({ lab }: Hosts, machine: string, files: Record<string, string>): Promise<unknown> =>
+export const put = ({ lab }: Hosts, machine: string, files: Record<string, string>): Promise<unknown> =>
   lab.fleet.machine(machine).write(Object.entries(files).map(([path, content]) => ({ path, content })))
 
 const setUpBalancer = async (on: Hosts, name: string): Promise<void> => {
@@ -34,7 +35,7 @@ const setUpBalancer = async (on: Hosts, name: string): Promise<void> => {
   })
 }
 
-const setUpNode = async (on: Hosts, name: string): Promise<void> => {
+export const setUpNode = async (on: Hosts, name: string): Promise<void> => {
   const { containerd, cgroupDriver, workerKubelet } = on.habits
   if (workerKubelet && name === 'w-1')
     await copyFile(join(await kubernetesOfConda(workerKubelet), 'kubelet'), join(on.lab.paths.machine(name).root, 'usr/bin/kubelet'))
@@ -68,8 +69,9 @@ const database = { name: 'db.shop.example', address: '10.99.0.99' }
 export const awaitPods = async (on: Hosts, sinceMs = 0): Promise<void> => {
   const nodes = on.hosts.filter(({ kind }) => kind === 'node')
   // The static pods of the control planes, two pods of CoreDNS and three of the application. Cilium has two operators in place of kube-proxy.
-  const expected =
-    (on.habits.entry === 'static pods' ? 6 : 4) * (nodes.length - 1) + 5 + nodes.length + (hasKubeProxy(on.habits) ? nodes.length : 2)
+  // Kubespray has one nginx in place of three pods of etcd.
+  const ofPlanes = (on.habits.entry === 'static pods' ? 6 : 4) * (nodes.length - 1) - (on.habits.layout ? 2 : 0)
+  const expected = ofPlanes + 5 + nodes.length + (hasKubeProxy(on.habits) ? nodes.length : 2)
   let last = ''
   const areReady = async (): Promise<true | undefined> => {
     const fields = '{range .items[*]}{.metadata.name} {.status.containerStatuses[0].ready} {..running.startedAt}{"\\n"}{end}'
@@ -87,7 +89,21 @@ export const awaitPods = async (on: Hosts, sinceMs = 0): Promise<void> => {
   })
 }
 
-/** Builds a cluster as the reader of a guide does, with `kubeadm init` and `kubeadm join`, and starts the application in files/shop.yaml. */
+/** Starts the application in files/shop.yaml, and waits for all pods. */
+export const startShop = async (on: Hosts): Promise<void> => {
+  const created = (words: string) => vi.waitFor(() => on.kubectl(`get ${words}`), { timeout: 120_000, interval: 500 })
+  await put(on, 'cp-1', { '/root/shop.yaml': ownersFile('shop.yaml') })
+  // `kubeadm join` returns when the kubelet has its certificate, which is before it registers.
+  await created('node/w-1')
+  await on.kubectl('label node w-1 shop.example/tier=front')
+  // The pod needs the default ServiceAccount, which a controller creates after the namespace.
+  await on.kubectl('create namespace shop --save-config')
+  await created('-n shop serviceaccount/default')
+  await on.kubectl('apply -f /root/shop.yaml')
+  await awaitPods(on)
+}
+
+/** Builds a cluster as the reader of a guide does, with `kubeadm init` and `kubeadm join`, and starts the application. */
 export const buildWithKubeadm = async (on: Hosts): Promise<void> => {
   await on.boot()
   const nodes = on.hosts.filter(({ kind }) => kind === 'node').map(({ name }) => name)
@@ -101,7 +117,6 @@ export const buildWithKubeadm = async (on: Hosts): Promise<void> => {
       .replace('cgroupfs', on.habits.cgroupDriver ?? '$&')
       .replace(/^controlPlaneEndpoint.*\n/m, isSingle ? '' : '$&'),
     '/root/network.yaml': await networkOf(on),
-    '/root/shop.yaml': ownersFile('shop.yaml'),
   })
   const [printed] = await Promise.all([
     on.sh('cp-1', `kubeadm init --config /root/kubeadm.yaml ${isSingle ? '' : '--upload-certs'} ${anyway}`),
@@ -119,12 +134,5 @@ export const buildWithKubeadm = async (on: Hosts): Promise<void> => {
     for (const name of nodes.slice(1, -1)) await on.sh(name, `${joins[0]} ${anyway}`)
   }
   await Promise.all([joinControlPlanes(), on.sh('w-1', `${joins.at(-1)} ${anyway}`)])
-  // `kubeadm join` returns when the kubelet has its certificate, which is before it registers.
-  await on.kubectl('wait --for=create node/w-1 --timeout 120s')
-  await on.kubectl('label node w-1 shop.example/tier=front')
-  // The pod needs the default ServiceAccount, which a controller creates after the namespace.
-  await on.kubectl('create namespace shop --save-config')
-  await on.kubectl('-n shop wait --for=create serviceaccount/default --timeout 120s')
-  await on.kubectl('apply -f /root/shop.yaml')
-  await awaitPods(on)
+  await startShop(on)
 }

@@ -6,6 +6,8 @@ export interface Habits {
   plugin?: Plugin
   /** How haproxy and keepalived run on the control planes, with port 8443. */
   entry?: 'services' | 'static pods'
+  /** Absent = that of kubeadm. */
+  layout?: 'kubespray'
   /** A version of containerd 1, with its format of the configuration. Absent = that of the bundle. */
   containerd?: string
   cgroupDriver?: 'systemd'

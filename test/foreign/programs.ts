@@ -33,7 +33,7 @@ export const ownersFile = (name: string): string => readFileSync(packageFile(`te
  */
 const imagesOf = async (
   release: Release,
-  { entry }: Habits,
+  { entry, layout }: Habits,
   kubernetes: string,
   { binaries }: Bundle,
   rootfs: string,
@@ -56,6 +56,7 @@ const imagesOf = async (
     ['', '-save', '-restore'].map((end) => file(`/usr/sbin/${name}${end}`, xtables)),
   )
   const tools = [multi, '/usr/sbin/nft', '/usr/sbin/conntrack', '/etc/protocols', '/etc/services', `${libraries}/libm.so.6`]
+  const ofNginx = ['/usr/lib/nginx/modules/ngx_stream_module.so', '/etc/passwd', '/etc/group']
   return [
     ...['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'].map((name) => ({
       reference: `registry.k8s.io/${name}:${version}`,
@@ -81,6 +82,7 @@ const imagesOf = async (
           { reference: 'registry.example/keepalived:1.0', files: await debian('/usr/sbin/keepalived', '/bin/sh', '/usr/bin/curl') },
         ]
       : []),
+    ...(layout ? [{ reference: 'registry.example/nginx:1.0', files: await debian('/usr/sbin/nginx', ...ofNginx) }] : []),
     { reference: 'registry.example/shop:1.0', files: [file('/agnhost'), ...(await debian('/bin/sh', '/usr/bin/curl'))] },
   ]
 }
@@ -113,7 +115,7 @@ export const machineImages = async (release: Release, habits: Habits): Promise<R
   const kubernetes = await release.programs()
   const recipe = ['../programs.ts', 'kubelet.service', 'containerd.service', '10-kubeadm.conf'].map(ownersFile)
   const dir = await testCache.produce(
-    `kubeadm-${keyOf(recipe, release.version, release.tags, habits.containerd, habits.entry, habits.plugin?.images, rootfs, binaries)}`,
+    `kubeadm-${keyOf(recipe, release.version, release.tags, habits.containerd, habits.entry, habits.layout, habits.plugin?.images, rootfs, binaries)}`,
     async (out) => {
       await mkdir(join(out, 'empty'))
       await installPackages(join(out, 'layer'), kubernetes, bundle, habits)
