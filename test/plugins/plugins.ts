@@ -17,8 +17,21 @@ const references = {
   }),
 }
 
-/** Envoy is no Go program, so these clusters have no proxy for policies of layer 7. */
-const ownValues = { cilium: { l7Proxy: false, envoy: { enabled: false } }, flannel: {} }
+const sysResource = 1n << 24n
+
+/** The chart's capabilities, without SYS_RESOURCE where this computer lacks it. Cilium needs it only on kernels before 5.11. */
+const capabilitiesOf = (chart: string) => {
+  const own = BigInt(`0x${/^CapBnd:\s*(\w+)/m.exec(readFileSync('/proc/self/status', 'utf8'))[1]}`)
+  const { capabilities } = parse(readFileSync(join(chart, 'values.yaml'), 'utf8')).securityContext
+  const isThere = (name: string): boolean => name !== 'SYS_RESOURCE' || (own & sysResource) !== 0n
+  return Object.fromEntries(Object.entries(capabilities).map(([container, names]) => [container, names.filter(isThere)]))
+}
+
+const ownValues = {
+  // Envoy is no Go program, so these clusters have no proxy for policies of layer 7.
+  cilium: (chart) => ({ l7Proxy: false, envoy: { enabled: false }, securityContext: { capabilities: capabilitiesOf(chart) } }),
+  flannel: () => ({}),
+}
 
 /**
  * A network plugin in the version of its example, with upstream's programs and chart. `spec` is that of the example, with the path of the chart
@@ -33,7 +46,8 @@ export const pluginOf = async (name: PluginName) => {
     await runProcess([script, name, version, out], { timeoutMs: 3_600_000 })
   })
   const folder = await assembledImages('test/plugins/make-images.sh', name, join(compiled, 'root'))
-  const own = { ...release, path: join(compiled, 'chart'), values: { ...values, ...ownValues[name] } }
+  const path = join(compiled, 'chart')
+  const own = { ...release, path, values: { ...values, ...ownValues[name](path) } }
   return {
     name,
     chart: own,
