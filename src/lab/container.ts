@@ -51,7 +51,8 @@ const nspawn = (paths: LabPaths, cluster: string, machine: string): string[] => 
     '--boot',
     `--network-bridge=${paths.bridge}`,
     '--capability=all',
-    '--system-call-filter=add_key keyctl bpf',
+    // runc needs the first three. A network plugin with BPF reads its events through the last.
+    '--system-call-filter=add_key keyctl bpf perf_event_open',
     '--console=pipe',
     '--link-journal=no',
     '--resolv-conf=off',
