@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../schema/cluster-v1alpha1.json
 #
 # Cilium as the network plugin, and instead of kube-proxy (https://docs.cilium.io/en/stable/network/kubernetes/kubeproxy-free/).
-# Not tried: the values follow the documentation of the project. It needs helm on this computer, and hosts that can pull images.
+# It needs helm on this computer, and hosts that can pull images.
 # Choose a version of the chart that supports your version of Kubernetes.
 #
 #   quorate apply examples/cilium.yaml

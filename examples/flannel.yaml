@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../schema/cluster-v1alpha1.json
 #
 # flannel as the network plugin (https://github.com/flannel-io/flannel#deploying-flannel-with-helm).
-# Not tried: the values follow the documentation of the project. It needs helm on this computer, and hosts that can pull images.
+# It needs helm on this computer, and hosts that can pull images.
 # Choose a version of the chart that supports your version of Kubernetes.
 #
 #   quorate apply examples/flannel.yaml

@@ -419,12 +419,12 @@ describe('what a cluster file cannot express', () => {
 
   it('includes other versions, IPv6 and unknown pod subnets', () => {
     const it = kubeadmCluster()
-    it.survey.api.version = 'v1.31.4'
+    it.survey.api.version = 'v1.30.4'
     it.replaceFlag('kube-apiserver', 'service-cluster-ip-range', '10.96.0.0/12,fd00::/112')
     it.replaceFlag('kube-controller-manager', 'cluster-cidr')
     it.survey.api.configMaps['kubeadm-config'].ClusterConfiguration = 'networking: {}'
     it.editProxy((config) => Object.assign(config, { clusterCIDR: '' }))
-    expect(refusals(it.survey).join('\n')).toMatch(/Kubernetes v1\.31\.4.*no program names the podSubnet.*fd00::/s)
+    expect(refusals(it.survey).join('\n')).toMatch(/Kubernetes v1\.30\.4.*no program names the podSubnet.*fd00::/s)
   })
 
   it.each([

@@ -21,7 +21,7 @@ import { stacked } from '../render/clusters.js'
 const compiledOnly = ['metrics-server', 'local-path-provisioner', 'kube-network-policies']
 
 describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
-  const pins = select(await readPins(version), { optional: optionalNames.filter((name) => name !== 'etcd-3.7') })
+  const pins = select(await readPins(version), { optional: optionalNames.filter((name) => !name.startsWith('etcd-')) })
   const built = pins.modules.flatMap((m) => m.programs.map((p) => p.as))
 
   it('contain each program once, and the same ones for both sources', () => {

@@ -57,6 +57,18 @@ it('a return to the previous version only requires an API server, because it is 
   await expect(examine(false)).rejects.toThrow('Q4')
 })
 
+it('an upgrade does not leave a kubelet more than three minor versions behind', async () => {
+  const keep = { kubelet: '/usr/bin/kubelet', cgroupDriver: 'systemd', kubeletVersion: 'v1.30.2' }
+  const before = { ...cluster, kubernetesVersion: 'v1.33.4', machines: cluster.machines.map((machine) => ({ ...machine, keep })) }
+  const examine = (kubernetesVersion: string) =>
+    examineVersionChange({
+      baseline: baselineOf({ kind: 'apply', version: 'any' }, { cluster: { ...cluster, kubernetesVersion }, checks: [] }, before),
+      session: async () => ({ ctx: {} }),
+    })
+  expect(namesOf(await examine('v1.34.3'))).toEqual(['kubelets-too-old'])
+  expect(await examine('v1.33.5')).toEqual([])
+})
+
 const previewOf = (change) => dryRunOf(applyMachineChange(change, { ...changeOptions(), dryRun: true }))
 
 describe('a file with a newer version', () => {

@@ -284,6 +284,7 @@ const effects: Record<string, Effect> = {
   'spec.keep.corefile': { value: true, text: 'lameduck 5s', removes: true },
   'spec.machines[].keep.kubelet': { value: '/opt/kubelet', text: 'ExecStart=/opt/kubelet ', with: kept() },
   'spec.machines[].keep.cgroupDriver': { value: 'cgroupfs', text: 'cgroupDriver: cgroupfs', with: kept() },
+  'spec.machines[].keep.kubeletVersion': { value: 'v1.33.4', text: 'maxContainerRestartPeriod', removes: true, with: kept() },
   'spec.machines[].keep.serverTLSBootstrap': { value: true, text: 'serverTLSBootstrap: true', with: kept() },
   'spec.machines[].keep.apiOnAllAddresses': {
     value: true,

@@ -1,3 +1,4 @@
+import { problemError } from '../../model/problem.js'
 import { defineCommand } from '../command.js'
 import { duration } from '../duration.js'
 import { outputFlag, printStructured } from '../output/format.js'
@@ -39,11 +40,14 @@ export const bundleBuild = defineCommand({
     const { output, from } = given.flags
     const source = given.flags.source as 'auto' | 'modules' | 'releases'
     const version = versionGiven(given.args[0])
+    const optional = [...new Set(given.flags.with as string[] | undefined)]
+    if (optional.filter((name) => name.startsWith('etcd-')).length > 1)
+      throw problemError('invalid-usage', { command: 'bundle build', what: 'a bundle has one etcd', remedy: 'build one bundle for each' })
     const options = {
       signal: context.signal,
       source,
       ...(version ? { version } : {}),
-      ...(given.flags.with ? { optional: [...new Set(given.flags.with as string[])] } : {}),
+      ...(given.flags.with ? { optional } : {}),
       ...(from === undefined ? {} : { folder: String(from) }),
     }
     const result = await withProgress('bundle build', context, output, ({ emit }) => bundle.build({ ...options, emit }))

@@ -40,7 +40,7 @@ const distributionOf = ({ live }: SurveyedHost): string | undefined => {
 /** Why this is no kubeadm cluster whose settings could be read. The other obstacles would only follow from these. */
 export const otherKind = (survey: Survey): Obstacle[] => {
   const [name] = survey.hosts.flatMap((host) => distributionOf(host) ?? [])
-  const next = name === 'Kubespray' ? `${stay}. ${observe}` : stay
+  const next = name === 'Kubespray' ? `build a new cluster with quorate init, and move the workloads there. ${observe}` : stay
   if (name) return [{ what: `the cluster was installed with ${name}, and quorate takes over only clusters of plain kubeadm`, next }]
   const servers = survey.hosts.flatMap((host) => programOf(host, 'kube-apiserver') ?? [])
   if (servers.length > 0 && servers.every(({ manifest }) => !manifest))
