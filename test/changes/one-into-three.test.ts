@@ -4,14 +4,18 @@ import { beforeAll, expect, it, vi } from 'vitest'
 import { parseDocument } from 'yaml'
 import { watchHolders } from '../foreign/holders.js'
 import { virtualIp } from '../foreign/hosts.js'
+import { etcdVersionsOf, lifeGoesOn, upgradeTo } from '../foreign/life.js'
 import { ownersCluster, patience } from '../foreign/owner.js'
 import { withDefaultEtcd } from '../foreign/releases.js'
+import { inOrder } from '../lab/in-order.js'
 
 /** One control plane from `kubeadm init` with its defaults: etcd 3.7, and no --control-plane-endpoint. kubeadm itself cannot add others to it. */
-const { start, run, ok, expectUndisturbed, ...on } = ownersCluster('single', 't-one-into-three', withDefaultEtcd)
+const on = ownersCluster('single', 't-one-into-three', withDefaultEtcd)
+const { start, run, ok, expectUndisturbed } = on
 const file = join(on.cwd, 'shop.yaml')
 const controlPlanes = ['cp-1', 'cp-2', 'cp-3']
 
+inOrder()
 beforeAll(start)
 
 it('turns one control plane without an endpoint into three', async () => {
@@ -51,4 +55,14 @@ it('no longer needs the first one', async () => {
     patience,
   )
   expect(await on.sh('w-1', 'cat /etc/kubernetes/kubelet.conf')).toContain(`server: https://${virtualIp}:`)
+
+  await kubectl('scale', 'deployment/web', '--replicas', '2')
+  await on.withRestarts(vi.waitFor(() => ok('check', file), patience))
+})
+
+lifeGoesOn(on)
+
+it('gets the containerd and the kubelet of quorate, and keeps etcd 3.7', async () => {
+  await upgradeTo(on, withDefaultEtcd)
+  expect(await etcdVersionsOf(on)).toEqual(['3.7'])
 })

@@ -30,20 +30,25 @@ export const etcdVersionsOf = async ({ ok }: Owner): Promise<string[]> => [
   ...new Set((await ok('etcd', 'status', file, '-o', 'json')).match(/(?<="version": ?")3\.\d+/g)),
 ]
 
-/** Adds the tests of a takeover with three control planes, and of the life after it. Each test needs the one before. */
+/** Adds the test of a takeover, and those of the life after it. */
 export const takeoverAndLife = (owner: Owner): void => {
-  const { ok, kubectl, expectUndisturbed } = owner
-  const configMaps = () => kubectl('-n shop get configmaps -o name')
-
   inOrder()
   beforeAll(owner.start)
 
   it('is taken over without a restart of the application', async () => {
-    await ok('adopt', `${owner.habits.user ?? 'root'}@cp-1`, '--name', 'shop')
-    await ok('apply', file)
-    await expectUndisturbed()
+    await owner.ok('adopt', `${owner.habits.user ?? 'root'}@cp-1`, '--name', 'shop')
+    await owner.ok('apply', file)
+    await owner.expectUndisturbed()
     await expectServing(owner)
   })
+
+  lifeGoesOn(owner)
+}
+
+/** Adds the tests of a cluster that was taken over and has three control planes. Each test needs the one before. */
+export const lifeGoesOn = (owner: Owner): void => {
+  const { ok, kubectl, expectUndisturbed } = owner
+  const configMaps = () => kubectl('-n shop get configmaps -o name')
 
   it('renews its certificates', async () => {
     await ok('certs', 'renew', file)
