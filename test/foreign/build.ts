@@ -124,6 +124,7 @@ export const buildWithKubeadm = async (on: Hosts): Promise<void> => {
   ])
   const joins = printed.replaceAll('\\\n', ' ').match(/kubeadm join .*/g) ?? []
   await on.sh('cp-1', 'install -D -m 600 /etc/kubernetes/admin.conf /root/.kube/config')
+  await vi.waitFor(() => on.kubectl('get --raw /readyz'), { timeout: 120_000, interval: 1000 })
   const corefile = await on.kubectl("-n kube-system get configmap coredns -o jsonpath='{.data.Corefile}'")
   const hosts = `    hosts {\n       ${database.address} ${database.name}\n       fallthrough\n    }\n`
   await on.kubectl(

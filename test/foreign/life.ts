@@ -58,7 +58,7 @@ export const lifeGoesOn = (owner: Owner): void => {
   it('reboots the control plane that had the virtual IP, and the worker', async () => {
     await owner.withRestarts(ok('machine', 'reboot', 'cp-1', file))
     await vi.waitFor(expectUndisturbed, patience)
-    await owner.withRestarts(ok('machine', 'reboot', 'w-1', file, '--accept-loss'))
+    await owner.withRestarts(ok('machine', 'reboot', 'w-1', file, '--force', '--accept-loss'))
     await expectServing(owner)
   })
 
