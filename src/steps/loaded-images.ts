@@ -1,7 +1,7 @@
-import { reasonOf } from '../base/reason.js'
 import { readLoaded } from '../image/loaded.js'
 import { compareNode, type NodeAccess, reconcileNode } from '../image/on-node.js'
 import type { Fleet } from '../machine/fleet.js'
+import { errorText } from '../model/error-text.js'
 import { problem } from '../model/problem.js'
 import { uploadDir } from './programs.js'
 import type { StepWork } from './step.js'
@@ -49,7 +49,7 @@ export const loadedImagesWork = (folder: string): StepWork => ({
       })
     } catch (error) {
       signal?.throwIfAborted()
-      emit({ type: 'warned', problem: problem('images-differ-on-machine', { reason: reasonOf(error) }, { machine, severity: 'warning' }) })
+      emit({ type: 'warned', problem: problem('images-differ-on-machine', { reason: errorText(error) }, { machine, severity: 'warning' }) })
     }
   },
 })

@@ -39,7 +39,8 @@ beforeAll(async () => {
   const bare = { ...(await labImage()), layer: empty, containerd: empty, digest: 'nothing' }
   await lab.prepare(undefined, { pulls: false })
   await Promise.all(machines.map((host) => lab.boot(host.name, bare)))
-  await onHosts(firewall)
+  // A host gets no image if its disk is nearly full, and that of this computer may be.
+  await onHosts(`mkdir -p /var/lib/containerd; mount -t tmpfs -o size=6g images /var/lib/containerd\n${firewall}`)
   before = await onHosts(hostState)
 })
 

@@ -1,10 +1,8 @@
 import { existsSync } from 'node:fs'
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { reasonOf } from '../../base/reason.js'
 import { Slots } from '../../machine/slots.js'
-import { describe } from '../../model/codes.js'
-import { ProblemError } from '../../model/problem.js'
+import { errorText } from '../../model/error-text.js'
 import { contextOf, emptyObserved } from '../../observe/cluster-facts.js'
 import { lookAt, type Part, type Sight } from '../../observe/parts.js'
 import { currentAccess, type Session } from '../access/session.js'
@@ -23,11 +21,6 @@ const hourMs = 60 * minuteMs
 /** All rare looks at once would make the frequent ones late on a small computer. */
 const rareAtOnce = 3
 
-export const textOf = (error: unknown): string => {
-  if (error instanceof AggregateError && error.errors.length > 0) return textOf(error.errors[0])
-  return error instanceof ProblemError ? `${describe(error.problem).message} (${error.problem.code})` : reasonOf(error)
-}
-
 export interface JobContext {
   session: Session
   knowledge: Knowledge
@@ -42,7 +35,7 @@ export interface JobContext {
 const guarded = ({ knowledge, signal, learned }: JobContext, what: string, everyMs: () => number, work: () => Promise<unknown>): Job => ({
   everyMs,
   run: async () => {
-    const trouble = await work().then(() => undefined, textOf)
+    const trouble = await work().then(() => undefined, errorText)
     if (signal.aborted) return
     if (trouble === undefined) knowledge.troubles.delete(what)
     else knowledge.troubles.set(what, `cannot ${what}: ${trouble}`)

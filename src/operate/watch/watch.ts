@@ -1,12 +1,13 @@
 import { setMaxListeners } from 'node:events'
 import { pasteable } from '../../machine/process.js'
 import type { Cluster } from '../../model/cluster.js'
+import { errorText } from '../../model/error-text.js'
 import type { Snapshot } from '../../model/snapshot.js'
 import { type Target, targetOf } from '../access/place.js'
 import { findRunning, openReader } from '../access/target.js'
 import type { StateDir } from '../state/state.js'
 import { followHolders } from './follow-holders.js'
-import { driftJob, type JobContext, partJobs, recordsJob, textOf } from './jobs.js'
+import { driftJob, type JobContext, partJobs, recordsJob } from './jobs.js'
 import { type Knowledge, knowNothing, reduce, stateOf } from './knowledge.js'
 import { runningTarget, stampOf } from './running.js'
 import { type Schedule, startSchedule } from './schedule.js'
@@ -122,7 +123,7 @@ class ClusterWatcher implements Watcher {
       this.#wanted = cluster
       troubles.delete('file')
     } catch (error) {
-      troubles.set('file', `cannot use the cluster file: ${textOf(error)}`)
+      troubles.set('file', `cannot use the cluster file: ${errorText(error)}`)
     }
     try {
       const open = this.#open
@@ -131,7 +132,7 @@ class ClusterWatcher implements Watcher {
       await this.#connect()
       troubles.delete('connect')
     } catch (error) {
-      troubles.set('connect', `cannot watch the cluster: ${textOf(error)}`)
+      troubles.set('connect', `cannot watch the cluster: ${errorText(error)}`)
     }
   }
 

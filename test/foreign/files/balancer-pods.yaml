@@ -22,10 +22,13 @@ spec:
   containers:
   - name: keepalived
     image: registry.example/keepalived:1.0
-    command: [/usr/sbin/keepalived, --dont-fork, --log-console, --vrrp, -f, /etc/keepalived/keepalived.conf]
+    # The files with the process IDs outlive the container.
+    command: [sh, -c, 'for file in /run/*.pid; do : > $file; done; exec /usr/sbin/keepalived --dont-fork --log-console --vrrp']
     securityContext:
       capabilities: { add: [NET_ADMIN, NET_BROADCAST, NET_RAW] }
     volumeMounts:
     - { name: config, mountPath: /etc/keepalived/keepalived.conf, readOnly: true }
+    - { name: run, mountPath: /run }
   volumes:
+  - { name: run, emptyDir: { medium: Memory } }
   - { name: config, hostPath: { path: /etc/keepalived/keepalived.conf, type: File } }
