@@ -28,7 +28,7 @@ import { etcdClientUrl, etcdDataDir, etcdSettings, etcdUserFlags } from './etcd.
 import { filesAnnotation, versionAnnotation } from './files-annotation.js'
 import { kubeProxyConfiguration } from './kube-proxy.js'
 import { kubeletConfiguration } from './kubelet.js'
-import { kubeletPartOf, usersPart } from './kubelet-parts.js'
+import { forOldKubelets, kubeletPartOf, usersPart } from './kubelet-parts.js'
 import { endpointReconciler } from './kubernetes-service.js'
 import type { RenderOptions } from './options.js'
 import { type ComponentPart, partsDir } from './part.js'
@@ -242,7 +242,7 @@ export const renderKubeadmConfig = (cluster: Cluster, machine: MachineSpec, timi
   `# Written by quorate; changes here are overwritten.\n${[
     initConfiguration(cluster, machine, options),
     clusterConfiguration(cluster, machine, timing, options),
-    mergeDeeply(kubeletConfiguration(cluster, timing, options), usersPart(cluster).config),
+    mergeDeeply(kubeletConfiguration(cluster, timing, options), forOldKubelets(cluster, usersPart(cluster).config ?? {})),
     kubeProxyConfiguration(cluster),
   ]
     .map((document) => stringify(document, { aliasDuplicateObjects: false, lineWidth: 0 }))

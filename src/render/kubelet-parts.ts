@@ -1,6 +1,7 @@
 import { type Mapping, mergeDeeply } from '../base/merge.js'
 import { ownedByKubelet, withoutOwned } from '../config/owned-fields.js'
 import { hardenedKubelet } from '../features/hardening/render/profile.js'
+import { oldestKubeletMinor } from '../features/takeover/model.js'
 import { keptKubelet } from '../features/takeover/render.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { cloudKubelet } from './cloud.js'
@@ -27,11 +28,27 @@ export const usersPart = ({ kubelet }: Cluster | MachineSpec): KubeletPart => {
   }
 }
 
+/** Those of the kubelet on Linux. */
+export const defaultEviction = {
+  'memory.available': '100Mi',
+  'nodefs.available': '10%',
+  'nodefs.inodesFree': '5%',
+  'imagefs.available': '15%',
+  'imagefs.inodesFree': '5%',
+}
+
+/** A kubelet before 1.33 does not know mergeDefaultEvictionSettings, so it gets the effect. */
+export const forOldKubelets = (cluster: Cluster, config: Mapping): Mapping => {
+  if (oldestKubeletMinor(cluster) >= 33) return config
+  const { mergeDefaultEvictionSettings, ...rest } = config
+  return mergeDefaultEvictionSettings && rest.evictionHard ? mergeDeeply({ evictionHard: defaultEviction }, rest) : rest
+}
+
 /** All that differs from quorate's own settings for this kubelet. The user's values win, those of the machine last. */
 export const kubeletPartOf = (cluster: Cluster, machine: MachineSpec): { config: Mapping; flags: Record<string, string> } => {
   const parts = [...features.map((feature) => feature(cluster, machine)), usersPart(cluster), usersPart(machine)]
   return {
-    config: mergeDeeply(...parts.map(({ config }) => config)),
+    config: forOldKubelets(cluster, mergeDeeply(...parts.map(({ config }) => config))),
     flags: Object.fromEntries(parts.flatMap(({ flags = {} }) => Object.entries(flags))),
   }
 }

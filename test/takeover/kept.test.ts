@@ -141,3 +141,13 @@ describe('the end of keep in a cluster file', () => {
     expect(withoutMachineKeep(file(row), ['a'])).toBe(file(expected))
   })
 })
+
+it.each([
+  [false, { 'memory.available': '1Gi' }],
+  [undefined, expect.objectContaining({ 'memory.available': '1Gi', 'nodefs.available': '10%' })],
+])('a kubelet of 1.32 gets the effect of mergeDefaultEvictionSettings: %s, and not the field', (merges, evictionHard) => {
+  const config = { evictionHard: { 'memory.available': '1Gi' }, ...(merges === false && { mergeDefaultEvictionSettings: false }) }
+  const old = { ...adopted, kubernetesVersion: 'v1.32.3', kubelet: { config } }
+  expect(parse(textOf(old, 'w-1', '/var/lib/kubelet/config.yaml')).evictionHard).toEqual(evictionHard)
+  for (const name of ['w-1', 'cp-1']) expect(JSON.stringify(filesOf(old, name))).not.toContain('mergeDefault')
+})

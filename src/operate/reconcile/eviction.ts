@@ -1,9 +1,9 @@
 import { isMapping, type Mapping } from '../../base/merge.js'
 import type { Machine } from '../../machine/machine.js'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
-import { kubeletPartOf } from '../../render/kubelet-parts.js'
+import { defaultEviction, kubeletPartOf } from '../../render/kubelet-parts.js'
 
-const defaults = { 'nodefs.available': '10%', 'imagefs.available': '15%' }
+const signals = ['nodefs.available', 'imagefs.available']
 
 const bytesOf = (threshold: unknown, diskBytes: number): number => {
   const [, number = '0', unit = '', binary] = /^([\d.]+)(%|[kKMGT])?(i)?$/.exec(String(threshold)) ?? []
@@ -18,7 +18,7 @@ export const evictionBytes = async (cluster: Cluster, spec: MachineSpec, machine
   const [blocks = 0, size = 0] = stdout.split(' ').map(Number)
   const { evictionHard, evictionSoft, mergeDefaultEvictionSettings } = kubeletPartOf(cluster, spec).config
   const given = (thresholds: unknown): Mapping => (isMapping(thresholds) ? thresholds : {})
-  const hard: Mapping = { ...(mergeDefaultEvictionSettings === false ? {} : defaults), ...given(evictionHard) }
-  const all = Object.keys(defaults).flatMap((signal) => [hard[signal], given(evictionSoft)[signal]])
+  const hard: Mapping = { ...(evictionHard && !mergeDefaultEvictionSettings ? {} : defaultEviction), ...given(evictionHard) }
+  const all = signals.flatMap((signal) => [hard[signal], given(evictionSoft)[signal]])
   return Math.max(...all.map((threshold) => bytesOf(threshold, blocks * size)))
 }
