@@ -109,7 +109,8 @@ describe.skipIf(!binary)('restore opens', () => {
     vi.stubEnv('QUORATE_STATE', root)
     // Nothing listens at these addresses.
     const machines = demo.machines.map((one, i) => ({ ...one, address: `127.77.0.${i + 2}` }))
-    const described = { ...demo, machines, endpoint: { ...demo.endpoint, address: '127.77.0.1' } }
+    const [version] = /3\.\d+/.exec((await runProcess([binary, '--version'])).stdout)
+    const described = { ...demo, etcd: { version }, machines, endpoint: { ...demo.endpoint, address: '127.77.0.1' } }
     writeFileSync(join(root, 'ssh'), '#!/bin/sh\nexit 255\n', { mode: 0o755 })
     vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
     await Promise.all(['demo', 'other'].map((name) => openPki(stateOf(name, 'hosts').pki)))

@@ -3,9 +3,10 @@ import { awaitPods } from '../foreign/build.js'
 import { buildLikeKubespray } from '../foreign/like-kubespray.js'
 import { ownersCluster } from '../foreign/owner.js'
 import { ofPast } from '../foreign/releases.js'
+import { inOrder } from '../lab/in-order.js'
 import { expectProven } from '../lab/proven.js'
 
-/** A cluster that quorate only observes, with a Kubernetes that it has no programs for. The later tests need the second. */
+/** A cluster that quorate only observes, with a Kubernetes that it has no programs for. Each test needs the one before. */
 const owner = ownersCluster('colocated', 't-kubespray', ofPast('1.29.4'), { containerd: '1.7.32', layout: 'kubespray' })
 const { run, ok, ends, sh, hosts } = owner
 
@@ -13,6 +14,7 @@ const filesOfHosts = () =>
   Promise.all(hosts.map(({ name }) => sh(name, 'find /etc /usr/local /opt /root -xdev -type f -exec sha256sum {} + | sort -k2')))
 let files: string[]
 
+inOrder()
 beforeAll(async () => {
   await buildLikeKubespray(owner)
   files = await filesOfHosts()

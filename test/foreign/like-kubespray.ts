@@ -76,6 +76,8 @@ export const buildLikeKubespray = async (on: Hosts): Promise<void> => {
   await Promise.all(
     on.hosts.map(async (host) => {
       await setUpNode(on, host.name)
+      // kubeadm before 1.31 uses crictl to pull images, which these machines have.
+      await on.sh(host.name, 'ln -s /bin/true /usr/bin/crictl')
       if (!planes.includes(host)) return
       await copyFile(join(await on.release.etcd(), 'etcd'), join(on.lab.paths.machine(host.name).root, 'usr/local/bin/etcd'))
       await put(on, host.name, { ...etcdFiles(host, planes), '/root/ssl': archive })

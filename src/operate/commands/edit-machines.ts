@@ -141,13 +141,23 @@ export const prepareMove = async (file: string, name: string, address: string): 
   return changeOf('machine replace', file, [name], await editClusterFile(file, edit))
 }
 
+/** A host that does not answer may have it. The change then reports why it cannot be reached. */
+const lacksFile = async ({ fleet }: Target, machine: string, path: string): Promise<boolean> => {
+  const asking = fleet.machine(machine).exec(['test', '-e', path], { timeoutMs: 30_000, allowFailure: true })
+  return (await asking.catch(() => undefined))?.exit === 1
+}
+
 /**
  * Restores a machine that lost its data or was reinstalled: its etcd member is removed and joins again with a copy of the data. A member
- * that serves is never replaced, even with a confirmation. Throws unknown-machine.
+ * that serves is never replaced, even with a confirmation. A host that has lost the kubelet that it kept gets quorate's. Throws unknown-machine.
  */
 export const prepareReplace = async (file: string | undefined, name: string): Promise<MachineChange> => {
   const target = await findTarget(file, () => {})
-  pick(target.cluster.machines, name)
+  const { keep } = pick(target.cluster.machines, name)
+  if (keep && file !== undefined && (await lacksFile(target, name, keep.kubelet))) {
+    const edited = await editClusterFile(file, (text) => withoutMachineKeep(text, [name]))
+    return { ...changeOf('machine replace', file, [], edited), intent: { file, machines: [name] }, dataLost: [name] }
+  }
   return { verb: 'machine replace', intent: { file, machines: [name] }, target, inFile: target.cluster, dataLost: [name] }
 }
 
