@@ -33,6 +33,9 @@ $replaced
 END
 sed -i "s|^  directory: $patches\$|  directory: $work$patches|" "$work$config" || exit 1
 KUBEADM_INIT_DRYRUN_DIR=$work/result kubeadm init --dry-run --skip-phases="$skip" --config "$work$config" > /dev/null || exit 3
+# Before 1.33, kubeadm makes a folder of its own in that one.
+for made in "$work"/result/tmp/kubeadm-init-dryrun*/*; do [ ! -f "$made" ] || mv "$made" "$work/result/" || exit 1; done
+[ -f "$work/result/kube-apiserver.yaml" ] || { echo "its dry run wrote no manifest for the API server" >&2; exit 3; }
 # As in start-control-plane.sh.
 [ ! -f "$work/result/kubeadm-flags.env" ] || sed -i 's/ --pod-infra-container-image=[^ "]*//' "$work/result/kubeadm-flags.env" || exit 1
 for path in $paths; do show wanted "$path" "$work/result/${path##*/}"; done
