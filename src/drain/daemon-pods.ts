@@ -1,7 +1,8 @@
 import { until } from '../base/until.js'
+import { isReady } from '../client/kubernetes-object.js'
 import { type ApiAccess, askApiServer } from './access.js'
 import { isSilent, type Node, readNode } from './cordon.js'
-import { controllerOf, isMovable, type Pod, podName, podsOn, tolerates } from './pods.js'
+import { controllerOf, isLeaving, isMovable, type Pod, podName, podsOn, tolerates } from './pods.js'
 import { changeTaint } from './taints.js'
 
 /** Keeps the pods of DaemonSets away, except those that tolerate all taints, such as kube-proxy and network plugins. */
@@ -40,3 +41,10 @@ export const admitDaemonPods = (access: ApiAccess, name: string): Promise<void> 
   askApiServer(access, (client) => changeTaint(client, name, { key, effect: 'NoExecute' }, false))
 
 export const keepsDaemonPodsAway = ({ spec }: Node): boolean => spec?.taints?.some((taint) => taint.key === key) === true
+
+/** The DaemonSets that have a ready pod on a node, as NAMESPACE/NAME. */
+export const readyDaemonSetsOn = async (access: ApiAccess, name: string): Promise<string[]> =>
+  (await askApiServer(access, (client) => podsOn(client, name))).flatMap((pod) => {
+    const owner = controllerOf(pod)
+    return owner?.kind === 'DaemonSet' && isReady(pod) && !isLeaving(pod) ? `${pod.metadata.namespace}/${owner.name}` : []
+  })

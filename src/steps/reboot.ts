@@ -4,7 +4,7 @@ import { isReady } from '../client/kubernetes-object.js'
 import { type ApiAccess, askApiServer } from '../drain/access.js'
 import { cordonReasons } from '../drain/assess.js'
 import { cordonedFor, type Node, nodePath, readNode, uncordon } from '../drain/cordon.js'
-import { admitDaemonPods, keepsDaemonPodsAway } from '../drain/daemon-pods.js'
+import { admitDaemonPods, keepsDaemonPodsAway, readyDaemonSetsOn } from '../drain/daemon-pods.js'
 import { isLeaving, podName, podsOn } from '../drain/pods.js'
 import { endTurn } from '../drain/turn.js'
 import { prepareToStop, requireOthers } from '../etcd/stop.js'
@@ -27,6 +27,7 @@ const askMs = 3000
 const bootMs = 900_000
 const registerMs = 180_000
 const servicesMs = 90_000
+const daemonsMs = 180_000
 
 const refusedExit = 75
 
@@ -70,6 +71,19 @@ const reportDeleted = async (ctx: StepContext, machine: string, left: readonly s
 const takePodsAgain = async (ctx: StepContext, machine: string): Promise<void> => {
   await admitDaemonPods(ctx, machine)
   await uncordon(ctx, machine, rebootReason)
+}
+
+/** Such as the network plugin or a storage driver, which the pods of the next machine need. */
+const awaitDaemonSets = async (ctx: StepContext & Pick<ApiAccess, 'clock'>, machine: string, wanted: readonly string[]): Promise<void> => {
+  let missing = wanted
+  const areBack = async (): Promise<true | undefined> => {
+    const ready = await readyDaemonSetsOn(ctx, machine)
+    missing = wanted.filter((name) => !ready.includes(name))
+    return missing.length === 0 || undefined
+  }
+  const isLate = (): true => true
+  if (wanted.length > 0) await until({ everyMs: 500, withinMs: daemonsMs, signal: ctx.signal, clock: ctx.clock }, areBack, isLate)
+  warnAbout(ctx, machine, missing, `${daemonsMs / 1000} s after the reboot, these DaemonSets have no ready pod there`)
 }
 
 /** Whether the kubelet has reported since the reboot. Until then, the node still has its old status. */
@@ -146,10 +160,11 @@ export const rebootWork = ({ before, powerOn }: Reboots): StepWork => {
       ctx.emit({ type: 'step.progress', step: `reboot/machine/${machine}`, machine, done, total: 3, unit: 'parts', note })
     let requested = true
     const needsServices = isNode(ctx, machine) && (await orAborted(anyHasServiceRules(ctx), ctx.signal))
-    let left: string[] = []
+    let [left, daemonSets] = [[] as string[], [] as string[]]
     if ((await stateOf(ctx, machine)) === 'as-before') {
       report(0, 'other machines take over')
       try {
+        if (isNode(ctx, machine)) daemonSets = await readyDaemonSetsOn(ctx, machine)
         left = await handOver(ctx, machine)
       } catch (error) {
         // The machine keeps running, so it accepts pods again. This must work even after the signal has aborted.
@@ -186,6 +201,7 @@ export const rebootWork = ({ before, powerOn }: Reboots): StepWork => {
     )
     if (needsServices) await awaitServices(ctx, machine)
     await takePodsAgain(ctx, machine)
+    await awaitDaemonSets(ctx, machine, daemonSets)
     await reportDeleted(ctx, machine, left)
   }
   return { observe, run: (ctx, machine) => reboot(ctx, machine).finally(() => endTurn(ctx, machine)) }

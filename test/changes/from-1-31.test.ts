@@ -20,7 +20,7 @@ it('is taken over without a restart of the application', async () => {
 it('names the next step of its upgrade, and the end of the pods under the old containerd', async () => {
   const { err } = await owner.run(['upgrade', file, '--to', unpinned.version])
   expect(err).toContain('quorate upgrade --to v1.32.')
-  expect(await owner.ok('upgrade', file, '--dry-run', '--accept-loss')).toMatch(
+  expect(await owner.ok('upgrade', file, '--dry-run', '--accept-loss', '-o', 'json')).toMatch(
     /does\s+not\s+take\s+over\s+the\s+containers\s+of\s+1\.7\.32/,
   )
 })
