@@ -10,6 +10,7 @@ import type { StepContext } from './context.js'
 import { memberStamp } from './etcd.js'
 import { endRestoredAlarms } from './restore-alarms.js'
 import { followRestore } from './restore-follow.js'
+import { keepPodSubnets, notePodSubnets } from './restore-subnets.js'
 import type { StepWork } from './step.js'
 
 export interface RestoredData {
@@ -37,12 +38,14 @@ export const restoreWork = (data: RestoredData, reached: OnRestoreStage): Record
   return {
     'restore/upload': {
       observe: async () => ({ state: 'todo', reason: 'the data of the backup is not on this machine' }),
-      run: async ({ fleet, emit, signal }, machine) => {
+      run: async (ctx, machine) => {
+        const { fleet, emit, signal } = ctx
         const step = `restore/upload/${machine}`
         const { size: total } = await stat(data.path)
         const onProgress = (done: number): void => emit({ type: 'step.progress', step, machine, done, total, unit: 'bytes' })
         const target = fleet.machine(machine)
         await requireRoom(target, data.path)
+        await notePodSubnets(ctx, machine)
         await target.upload(data.path, `${restoreStaging}/incoming.db`, { mode: 0o600, onProgress, ...(signal ? { signal } : {}) })
       },
     },
@@ -107,7 +110,10 @@ export const followWork = (reached: OnRestoreStage, absent: readonly string[] = 
   },
   'restore/serve': {
     observe: async () => ({ state: 'todo', reason: 'the restored cluster was just started' }),
-    run: () => reached('follow'),
+    run: async (ctx) => {
+      await keepPodSubnets(ctx, absent)
+      await reached('follow')
+    },
   },
   'restore/follow': {
     observe: async () => ({ state: 'todo', reason: 'nodes still use the previous data' }),
