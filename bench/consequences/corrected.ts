@@ -1,19 +1,12 @@
-/** Follows corrections of doctor as a user would: "# Add after line N:", "# Replace line N:", "# Remove line N." and "# Remove from line N: A, B". */
-export const corrected = (text: string, correction: readonly string[]): string => {
-  const lines = text.split('\n').map((line) => ({ own: [line], added: [] as string[], dropped: [] as string[] }))
-  let target: string[] | undefined
-  for (const step of correction) {
-    const [, verb, number, words] = /^# (Add after|Replace|Remove|Remove from) line (\d+)[:.](?: (.+))?$/.exec(step) ?? []
-    const line = lines[Number(number) - 1]
-    if (line && words) line.dropped.push(...words.split(', '))
-    else if (line) {
-      if (verb !== 'Add after') line.own = []
-      target = verb === 'Add after' ? line.added : line.own
-    } else if (!step.startsWith('#')) {
-      if (!target) throw new Error(`the correction does not say where "${step}" belongs`)
-      target.push(step)
-    }
+import { type Step, stepsOf } from '../../src/doctor/correction.js'
+import { applied, contradicts } from '../../src/doctor/patch/apply.js'
+
+/** Follows corrections of doctor as a user would who has passed their tests. Of two that change one line, the first counts. */
+export const corrected = (text: string, ...corrections: (readonly string[])[]): string => {
+  const all: Step[] = []
+  for (const correction of corrections) {
+    const { steps } = stepsOf(correction, '')
+    if (!steps.some((step) => all.some((other) => contradicts(step, other)))) all.push(...steps)
   }
-  const without = (line: string, words: string): string => `${line.replace(/\s+/g, ' ')} `.replace(` ${words} `, ' ').trimEnd()
-  return lines.flatMap(({ own, added, dropped }) => [...own.map((line) => dropped.reduce(without, line)), ...added]).join('\n')
+  return applied(text, all)
 }

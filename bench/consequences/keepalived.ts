@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { type Case, cases, corrected, findingsOfPair, pairOf } from '../../test/doctor/keepalived-files.js'
+import { type Case, cases, correctedPair, findingsOfPair, pairOf } from '../../test/doctor/keepalived-files.js'
 import { runInside } from '../../test/real/inside.js'
 import { findPrograms } from '../../test/real/programs.js'
 import type { Comparison } from './comparison.js'
@@ -21,15 +21,12 @@ const compare = async (root: string, { rule: name, parts, holder, fault }: Case)
   const finding = findingsOfPair(pair).find((one) => one.rule === rule && one.host === 'lb-1')
   if (!finding) throw new Error(`doctor does not find ${rule}`)
   const predicted = finding.outages?.find((one) => one.fault === fault)?.span ?? 'until repaired'
-  const repaired = corrected(parts, finding.correction)
-  const [first] = pairOf(repaired, holder)
-  const [, second] = pairOf({ ...repaired, instance: (repaired.instance ?? []).filter((line) => !line.startsWith('priority')) })
   return {
     rule,
     what: fault ? `outage after ${fault}` : 'outage without a fault',
     predicted: predicted === 'until repaired' ? { lowMs: endless, highMs: endless } : predicted,
     mistakeMs: await outageMs(root, pair, fault),
-    correctedMs: await outageMs(root, [first, second], fault),
+    correctedMs: await outageMs(root, correctedPair(pair), fault),
   }
 }
 

@@ -1,12 +1,16 @@
+import { groupBy } from '../base/group-by.js'
 import { reasonOf } from '../base/reason.js'
 import type { Survey } from '../model/survey.js'
+import { unpacked, withOuterPaths } from './embedded/unpack.js'
+import { doubtsIn } from './evidence.js'
 import { type Finding, longestOutageMs, type Mistake, severityOf } from './finding.js'
+import { gapsIn, leftOverIn } from './left-over.js'
 import { printable } from './printable.js'
 import type { SourceFile } from './program.js'
 import { programs, rules } from './programs.js'
 import { type Redaction, redactionFor } from './secrets.js'
-import { ignoredIn, namesRule, silences } from './silence.js'
-import { nameOf, type OpenSite, openSite, type Unexamined } from './site.js'
+import { ignoredIn, silences } from './silence.js'
+import { openSite, type Unexamined } from './site.js'
 
 export interface ExaminedFile {
   host?: string | undefined
@@ -23,12 +27,31 @@ export interface Diagnosis {
   /** Present if the API of a cluster was read. */
   isLive?: true
   unexamined: Unexamined[]
+  /** How many other files the given folders have. Absent if there are none. */
+  unrelated?: number
+}
+
+export interface Judged {
+  /** As its rule has reported it, with the passwords of the file. */
+  mistake: Mistake
+  finding: Finding
+  isSilenced: boolean
+}
+
+/** A diagnosis, and what a patch needs besides. */
+export interface Examination {
+  diagnosis: Diagnosis
+  /** The most serious first. */
+  judged: Judged[]
+  fileAt(host: string | undefined, path: string): SourceFile | undefined
+  hide: Redaction
 }
 
 const harms = [undefined, 'cuts-normal-use', 'exposes-data', 'cannot-start']
 const compare = <T>(a: T, b: T): number => (a < b ? -1 : a > b ? 1 : 0)
 
 const bySeriousness = (a: Finding, b: Finding): number =>
+  compare(a.doubt !== undefined, b.doubt !== undefined) ||
   compare(harms.indexOf(b.harm), harms.indexOf(a.harm)) ||
   compare(longestOutageMs(b), longestOutageMs(a)) ||
   compare(a.at?.file ?? '', b.at?.file ?? '') ||
@@ -36,10 +59,10 @@ const bySeriousness = (a: Finding, b: Finding): number =>
   compare(a.at?.line ?? 0, b.at?.line ?? 0)
 
 const longestText = 2000
-const shown = (text: string): string => printable(text.length > longestText ? `${text.slice(0, longestText)}...` : text)
+const shown = (text: string): string => printable(withOuterPaths(text.length > longestText ? `${text.slice(0, longestText)}...` : text))
 
 const presented = (rule: string, mistake: Mistake, source: string | undefined, hide: Redaction): Finding => {
-  const { host, at, harm, outages } = mistake
+  const { host, at, harm, outages, doubt } = mistake
   return {
     rule,
     severity: severityOf(mistake),
@@ -48,6 +71,7 @@ const presented = (rule: string, mistake: Mistake, source: string | undefined, h
     ...(source === undefined ? {} : { source: shown(hide.line(source.trim())) }),
     message: shown(hide.sentence(mistake.message)),
     consequence: shown(hide.sentence(mistake.consequence)),
+    ...(doubt ? { doubt: shown(doubt) } : {}),
     ...(harm ? { harm } : {}),
     // JSON has no Infinity.
     ...(outages ? { outages: outages.map((one) => (isEndless(one.span) ? { ...one, span: 'until repaired' as const } : one)) } : {}),
@@ -64,21 +88,21 @@ const once = <Key, Value>(make: (key: Key) => Value): ((key: Key) => Value) => {
   return (key) => (made.has(key) ? made : made.set(key, make(key))).get(key) as Value
 }
 
-/** Files that no reader knows, and comments that silence nothing. A live host has many files that only serve as evidence. */
-const leftOver = (site: OpenSite): Unexamined[] => {
-  const live = new Set<string | undefined>(site.survey.hosts.filter((host) => host.live).map((host) => host.name))
-  return site.files.flatMap((file) => {
-    if (!site.recognised.has(file))
-      return live.has(file.host) ? [] : [{ what: nameOf(file), reason: 'doctor has no rules for this kind of file' }]
-    return ignoredIn(file.text)
-      .filter((pattern) => !rules.some(({ id }) => namesRule(pattern, id)))
-      .map((pattern) => ({ what: nameOf(file), reason: `a comment ignores ${pattern}, which is no rule` }))
-  })
+/** A file with several configurations counts once. */
+const examinedFiles = (all: readonly [SourceFile, ReadonlySet<string> | undefined][]): ExaminedFile[] => {
+  const byPlace = groupBy(
+    all.filter(([, names]) => names),
+    ([{ host, path }]) => JSON.stringify({ ...(host ? { host: shown(host) } : {}), file: shown(path) }),
+  )
+  return [...byPlace].map(([place, same]) => ({
+    ...JSON.parse(place),
+    programs: [...new Set(same.flatMap(([, names = []]) => [...names]))],
+  }))
 }
 
 /** Applies all rules to a survey. `ignore` has the patterns of `--ignore`. A rule that fails is named as not examined. */
-export const examine = (survey: Survey, ignore: readonly string[] = []): Diagnosis => {
-  const site = openSite(survey)
+export const examination = (survey: Survey, ignore: readonly string[] = [], apiBackends: readonly string[] = []): Examination => {
+  const site = openSite(unpacked(survey), apiBackends)
   for (const program of programs) site.read(program)
   const failed: Unexamined[] = []
   const mistakes = rules.flatMap((rule) => {
@@ -90,31 +114,44 @@ export const examine = (survey: Survey, ignore: readonly string[] = []): Diagnos
     }
   })
 
-  const hide = redactionFor([...site.recognised].map((file) => file.text))
+  const hide = redactionFor([...new Set([...site.recognised].map((file) => (file.origin ?? file).text))])
   const files = new Map(site.files.map((file) => [`${file.host ?? ''}\0${file.path}`, file]))
-  const linesOf = once((file: SourceFile) => file.text.replace(/^\uFEFF/, '').split('\n'))
-  const commentsOf = once((file: SourceFile) => ignoredIn(file.text))
-  const all = mistakes.map(({ rule, mistake }) => {
-    const { host, at } = mistake
-    const file = at && files.get(`${host ?? ''}\0${at.file}`)
-    return {
-      finding: presented(rule, mistake, file && linesOf(file)[at.line - 1], hide),
-      isSilenced: [...ignore, ...(file ? commentsOf(file) : [])].some((pattern) => silences(pattern, { rule, host, at })),
-    }
-  })
+  const fileAt = (host: string | undefined, path: string): SourceFile | undefined => files.get(`${host ?? ''}\0${path}`)
+  const linesOf = once((text: string) => text.replace(/^\uFEFF/, '').split('\n'))
+  const commentsOf = once(ignoredIn)
+  const doubtOf = doubtsIn(site)
+  const judged = mistakes
+    .map(({ rule, mistake: reported }): Judged => {
+      const file = reported.at && fileAt(reported.host, reported.at.file)
+      const mistake = file && severityOf(reported) === 'error' ? { ...reported, doubt: doubtOf(reported, file) } : reported
+      const { text = '', path = '' } = file?.origin ?? file ?? {}
+      const at = mistake.at && { file: path || mistake.at.file, line: mistake.at.line }
+      return {
+        mistake,
+        finding: presented(rule, mistake, file && at && linesOf(text)[at.line - 1], hide),
+        isSilenced: [...ignore, ...commentsOf(text)].some((pattern) => silences(pattern, { rule, host: mistake.host, at })),
+      }
+    })
+    .sort((a, b) => bySeriousness(a.finding, b.finding))
   const those = (isSilenced: boolean): Finding[] =>
-    uniqueBy(all.filter((one) => one.isSilenced === isSilenced).map((one) => one.finding)).sort(bySeriousness)
-  return {
+    uniqueBy(judged.filter((one) => one.isSilenced === isSilenced).map((one) => one.finding))
+  const gaps = gapsIn(site)
+  const { unexamined, unrelated } = leftOverIn(site)
+  const diagnosis: Diagnosis = {
     findings: those(false),
     silenced: those(true),
     ...(survey.api ? { isLive: true } : {}),
-    examined: site.files.flatMap((file) => {
-      const names = site.examined.get(file)
-      return names ? [{ ...(file.host ? { host: shown(file.host) } : {}), file: shown(file.path), programs: [...names] }] : []
-    }),
-    unexamined: uniqueBy([...failed, ...site.unexamined, ...leftOver(site)]).map(({ what, reason }) => ({
-      what: shown(what),
-      reason: shown(hide.sentence(reason)),
-    })),
+    examined: examinedFiles(site.files.filter((file) => !gaps.has(file)).map((file) => [file, site.examined.get(file)])),
+    unexamined: uniqueBy(
+      [...gaps.values(), ...failed, ...site.unexamined, ...unexamined].map((one) => ({
+        ...one,
+        what: shown(one.what),
+        reason: shown(hide.sentence(one.reason)),
+      })),
+    ),
+    ...(unrelated > 0 ? { unrelated } : {}),
   }
+  return { diagnosis, judged, fileAt, hide }
 }
+
+export const examine = (survey: Survey, ignore: readonly string[] = []): Diagnosis => examination(survey, ignore).diagnosis

@@ -13,7 +13,13 @@ const fits = (pattern: string, name: string): boolean => {
   return [...pattern.slice(p)].every((character) => character === '*')
 }
 
-const namesOf = (path: string): string[] => posix.normalize(path).split('/').reverse()
+export const templateEnding = /\.(j2|jinja2?|tpl|tmpl|template|erb)$/
+
+const namesOf = (path: string): string[] => posix.normalize(path).replace(templateEnding, '').split('/').reverse()
+
+/** How many lines apart two parts of one file begin. */
+const distance = ({ origin: a }: SourceFile, { origin: b }: SourceFile): number =>
+  a && b && a.path === b.path ? Math.abs(a.line - b.line) : Number.POSITIVE_INFINITY
 
 /** How many names at the end of both paths agree. */
 const commonEnd = (pattern: readonly string[], path: readonly string[]): number => {
@@ -34,13 +40,17 @@ export const findFiles = (files: readonly SourceFile[], pattern: string, from: S
     const names = namesOf(file.path)
     if (names.length === exact.length && commonEnd(exact, names) === exact.length) return { file, score: Number.POSITIVE_INFINITY }
     const common = file === from ? 0 : commonEnd(wanted, names)
-    const isBeside = posix.dirname(file.path) === folder
+    const isBeside = posix.dirname(file.path) === folder || Number.isFinite(distance(file, from))
     if (common === 1 && (isPattern || !isBeside)) return { file, score: 0 }
     return { file, score: common === 0 ? 0 : common + (file.path.startsWith(`${folder}/`) ? 0.5 : 0) }
   })
   const best = scored.reduce((most, { score }) => Math.max(most, score), 0)
   const found = scored.filter(({ score }) => score > 0 && score === best).map(({ file }) => file)
-  // Several copies of one file: none of them is known to be meant.
-  if (found.length > 1 && !/[*?]/.test(pattern)) return []
+  // Of several copies of one file, only the nearest part of the same script or page is known to be meant.
+  if (found.length > 1 && !/[*?]/.test(pattern))
+    return found
+      .filter((file) => Number.isFinite(distance(file, from)))
+      .sort((a, b) => distance(a, from) - distance(b, from))
+      .slice(0, 1)
   return found.sort((a, b) => (a.path < b.path ? -1 : 1))
 }

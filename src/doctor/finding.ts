@@ -29,6 +29,8 @@ export interface Mistake {
   outages?: readonly Outage[] | undefined
   /** Replaces the severity that harm and outages give. */
   severity?: Severity | undefined
+  /** Why it may be no mistake, as a sentence. It is then a warning. */
+  doubt?: string | undefined
   /** The corrected lines, or commands. Advice in words is a comment: `# ...`. */
   correction: readonly string[]
 }
@@ -51,7 +53,9 @@ export const longestOutageMs = ({ outages = [] }: Mistake): number =>
 
 /** An error if a program cannot start, normal use is cut off, data is open to the network, or one failure stops the API for 15 s or more. */
 export const severityOf = (mistake: Mistake): Severity =>
-  mistake.severity ?? (mistake.harm !== undefined || longestOutageMs(mistake) >= seriousOutageMs ? 'error' : 'warning')
+  mistake.doubt
+    ? 'warning'
+    : (mistake.severity ?? (mistake.harm !== undefined || longestOutageMs(mistake) >= seriousOutageMs ? 'error' : 'warning'))
 
 const inSeconds = (ms: number): number => (ms < 10_000 ? Math.round(ms / 100) / 10 : Math.round(ms / 1000))
 

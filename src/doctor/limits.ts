@@ -6,6 +6,8 @@ export const limits = {
   nesting: 32,
   /** Included files for one configuration. */
   includes: 1000,
+  /** Configurations in one script, manifest or page. */
+  embedded: 200,
   /** In one YAML document. */
   aliases: 100,
   totalBytes: 64 * 1024 * 1024,

@@ -1,17 +1,36 @@
 import type { Survey } from '../model/survey.js'
 import type { Mistake, Position } from './finding.js'
 
+/** Of a configuration that is a part of another file, or a template that was filled in. Its lines have the numbers that they have there. */
+export interface Origin {
+  path: string
+  text: string
+  /** Where the part begins. */
+  line: number
+  /** Why the program may get a longer or another text, as a sentence. */
+  doubt?: string | undefined
+  /** Lines that a template writes only in some cases. */
+  conditional?: ReadonlySet<number>
+  /** The first line at which a template hides a part. */
+  hiddenFrom?: number | undefined
+}
+
 export interface SourceFile {
   /** Undefined for files that were given without a folder for each host. Two such files may belong to one host, to peers, or to neither. */
   host?: string | undefined
   path: string
-  /** As it is on the disk, also with CRLF or a byte order mark. */
+  /** As it is on the disk, also with CRLF or a byte order mark, unless it has an `origin`. */
   text: string
+  /** It was found in a folder. The user has not named it. */
+  isFound?: true
+  origin?: Origin
 }
 
 /** The other files of the same host, while one file is parsed. */
 export interface Siblings {
   files: readonly SourceFile[]
+  /** The names of backends and upstreams that serve the API, as the user says. */
+  apiBackends: readonly string[]
   /** The files that a path or pattern (`*`, `?`) in `from` names, in order. `/etc/x/a.conf` also finds the copy `lb-1/x/a.conf`. */
   find(pattern: string, from: SourceFile): SourceFile[]
   /**
@@ -59,6 +78,8 @@ export interface Rule {
 /** An entry of `programs`: `{ ...reader, rules }`. */
 export interface Program extends Reader<unknown> {
   rules: readonly Rule[]
+  /** The files that it has read, but to which its main rules could not be applied. `reason` is a phrase. */
+  gaps?(site: Site): Iterable<{ file: SourceFile; reason: string }>
 }
 
 /** Host and position for a mistake: `{ ...placeOf(file, 12), message, ... }`. */

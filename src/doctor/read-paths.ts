@@ -15,6 +15,7 @@ interface Entry {
   stats: Stats
   /** The file that a link names. */
   target?: string
+  isFound?: true
 }
 
 const whyNot = (error: unknown): string => getSystemErrorMap().get((error as { errno?: number }).errno ?? 0)?.[1] ?? reasonOf(error)
@@ -38,7 +39,7 @@ const listFiles = (given: readonly Entry[], skip: (path: string, reason: string)
   }
   const visit = (parent: Entry, name: Dirent, depth: number): void => {
     const [path, absolute] = [join(parent.path, name.name), join(parent.absolute, name.name)]
-    if (['.git', 'node_modules'].includes(name.name)) return void skip(path, 'it holds no configuration of a host')
+    if (['.git', 'node_modules'].includes(name.name)) return
     const target = name.isSymbolicLink() ? realpathSync(absolute) : undefined
     // In a copy of another host's files, an absolute link would lead to the files of this computer.
     if (target && !isInsideAny(target, trees)) return void skip(path, 'it is a link that leads out of the given paths')
@@ -46,7 +47,7 @@ const listFiles = (given: readonly Entry[], skip: (path: string, reason: string)
     if (target && (stats.isDirectory() || /\.(wants|requires)$/.test(parent.path)))
       return void skip(path, 'it is a link to what is read under its own name')
     if (stats.isDirectory()) walk({ path, absolute, stats }, depth + 1)
-    else if (stats.isFile()) files.set(absolute, { path, absolute, stats, ...(target ? { target } : {}) })
+    else if (stats.isFile()) files.set(absolute, { path, absolute, stats, isFound: true, ...(target ? { target } : {}) })
     else skip(path, 'it is not a regular file')
   }
   const orSkip = (path: string, work: () => void): void => {
@@ -75,10 +76,13 @@ const bytesOf = async ({ absolute, stats }: Entry, signal: AbortSignal | undefin
     ? readFileSync(absolute)
     : Buffer.concat(await createReadStream(absolute, { end: limits.fileBytes, signal }).toArray())
 
+const noText = 'it is not a text file'
+const ofOtherKind = /\.(png|jpe?g|gif|svg|webp|ico|pdf|docx|pptx|xlsx|mp4|zip|tar|t?gz|xz|bz2|deb|rpm|iso|jar|woff2?|ttf)$/i
+
 const whyNoText = (bytes: Buffer): string | undefined => {
   if (bytes.length > limits.fileBytes) return tooLarge
   if (['fffe', 'feff'].includes(bytes.toString('hex', 0, 2))) return 'it is in UTF-16; save it as UTF-8'
-  if (bytes.includes(0)) return 'it is not a text file'
+  if (bytes.includes(0)) return noText
   return bytes.includes('\r') && !bytes.includes('\n') ? 'its lines end with CR alone; save it with LF' : undefined
 }
 
@@ -93,7 +97,9 @@ export const readPaths = async (paths: readonly string[], cwd: string, signal?: 
       throw problemError('doctor-path-unreadable', { path: printable(path), reason: whyNot(cause) }, { cause })
     }
   })
-  const listed = listFiles(given, skip)
+  const all = listFiles(given, skip)
+  const listed = all.filter(({ path, isFound }) => !(isFound && ofOtherKind.test(path)))
+  let unrelated = all.length - listed.length
   const totalBytes = listed.reduce((sum, { stats }) => sum + (stats.size > limits.fileBytes ? 0 : stats.size), 0)
   if (totalBytes > limits.totalBytes) throw beyond(`${limits.totalBytes / 2 ** 20} MiB`)
 
@@ -110,16 +116,17 @@ export const readPaths = async (paths: readonly string[], cwd: string, signal?: 
       if (linked.size > 0 && !entry.target && entry.stats.isFile() && linked.has(`${name}\0${realpathSync(entry.absolute)}`)) continue
       const bytes = entry.stats.size > limits.fileBytes ? undefined : await bytesOf(entry, signal)
       const reason = bytes && whyNoText(bytes)
-      if (!bytes || reason) skip(entry.path, reason ?? tooLarge)
+      if (reason === noText && entry.isFound) unrelated++
+      else if (!bytes || reason) skip(entry.path, reason ?? tooLarge)
       else {
         const host = hosts.get(name) ?? { name, files: [] }
         hosts.set(name, host)
-        host.files.push({ path: entry.path, text: bytes.toString('utf8') })
+        host.files.push({ path: entry.path, text: bytes.toString('utf8'), ...(entry.isFound && { isFound: true }) })
       }
     } catch (error) {
       signal?.throwIfAborted()
       skip(entry.path, `it cannot be read: ${whyNot(error)}`)
     }
   }
-  return { hosts: [...hosts.values()], unexamined }
+  return { hosts: [...hosts.values()], unexamined, unrelated }
 }

@@ -7,6 +7,8 @@ import type { Parsed, Reader, Siblings, Site, SourceFile } from './program.js'
 export interface Unexamined {
   what: string
   reason: string
+  /** A file that was read, but whose main settings could not be judged. */
+  isPartial?: true
 }
 
 /** A site, and what its readers have done so far. */
@@ -31,13 +33,14 @@ interface Attempt<Config> {
 export const nameOf = ({ host, path }: Pick<SourceFile, 'host' | 'path'>): string =>
   host === undefined || `/${path}`.includes(`/${host}/`) ? path : `${host}:${path}`
 
-const attempt = <Config>(reader: Reader<Config>, file: SourceFile, files: readonly SourceFile[]): Attempt<Config> => {
+const attempt = <Config>(reader: Reader<Config>, file: SourceFile, given: Pick<Siblings, 'files' | 'apiBackends'>): Attempt<Config> => {
+  const { files } = given
   const included = new Set<SourceFile>()
   const skipped: Unexamined[] = []
   const used = new Set<SourceFile>()
   let includes = 0
   const siblings: Siblings = {
-    files,
+    ...given,
     find: (pattern, from) => {
       const found = findFiles(files, pattern, from)
       for (const one of found) used.add(one)
@@ -70,7 +73,7 @@ const outermost = <Config>(attempts: readonly Attempt<Config>[]): Attempt<Config
   return [...kept]
 }
 
-const beyondLimits = ({ text }: SourceFile): string | undefined => {
+export const beyondLimits = ({ text }: SourceFile): string | undefined => {
   if (text.length > limits.fileBytes) return tooLarge
   if (text.length > limits.lineCharacters && text.split('\n').some((line) => line.length > limits.lineCharacters))
     return `it has a line of more than ${limits.lineCharacters} characters`
@@ -86,11 +89,11 @@ const copiesAmong = (files: readonly SourceFile[]): SourceFile[] => {
 }
 
 /** Gives access to the parsed files of a survey. A host with an empty name holds the files whose host is unknown. */
-export const openSite = (survey: Survey): OpenSite => {
+export const openSite = (survey: Survey, apiBackends: readonly string[] = []): OpenSite => {
   const unexamined: Unexamined[] = [...survey.unexamined]
   const hosts = survey.hosts.map(({ name, files }) =>
     files
-      .map(({ path, text }): SourceFile => ({ host: name || undefined, path, text }))
+      .map((file): SourceFile => ({ ...file, host: name || undefined }))
       .filter((file) => {
         const reason = beyondLimits(file)
         if (reason) unexamined.push({ what: nameOf(file), reason })
@@ -105,7 +108,9 @@ export const openSite = (survey: Survey): OpenSite => {
   const parseAll = <Config>(reader: Reader<Config>): Parsed<Config>[] =>
     hosts
       .flatMap((files) =>
-        outermost(files.filter((file) => !copies.has(file) && reader.recognises(file)).map((file) => attempt(reader, file, files))),
+        outermost(
+          files.filter((file) => !copies.has(file) && reader.recognises(file)).map((file) => attempt(reader, file, { files, apiBackends })),
+        ),
       )
       .flatMap(({ file, config, included, used, skipped }) => {
         for (const one of skipped) unexamined.push(one)

@@ -13,6 +13,8 @@ export interface SurveyedFile {
   /** On a live host: absolute. */
   path: string
   text: string
+  /** It was found in a folder that the user has named. */
+  isFound?: true
 }
 
 /** The programs whose processes a survey lists. */
@@ -168,6 +170,8 @@ export interface UnreachedHost {
 }
 
 export interface Survey {
+  /** How many files in the given folders are no text. */
+  unrelated?: number
   hosts: SurveyedHost[]
   /** Where clients are meant to reach the API. `address` is absent if `host` is a name that nobody could resolve. */
   endpoint?: { host: string; port: number; address?: string }

@@ -33,4 +33,4 @@ export const virtualServer = (check: string, delay = 2): string =>
   `virtual_server 10.0.0.10 6443 {\ndelay_loop ${delay}\nprotocol TCP\nlb_algo rr\nlb_kind NAT\n${[1, 2].map((n) => `real_server 10.0.0.${n} 6443 {\n${check}\n}\n`).join('')}}\n`
 
 /** Adds the certificate to a corrected file, as its correction says. */
-export const withCertificate = (text: string, path: string): string => text.replace(/^default-server check .*/m, `$& crt ${path}`)
+export const withCertificate = (text: string, path: string): string => text.replace(/^ *default-server check .*/m, `$& crt ${path}`)

@@ -135,16 +135,17 @@ describe('keepalived', () => {
     it('first replaces a script that gets 401', () => {
       const inFile = { 'check.sh': '#!/bin/sh\ncurl -sk \\\n  https://localhost:6443/healthz | grep -q ok\n', ...closed }
       for (const correction of [fix(strict, closed), fix('script check.sh', inFile)])
-        expect(correction.join('\n')).toMatch(/^# .*--anonymous-auth=false.*First replace.*vrrp_script proxy \{\n {2}script "\S+curl -sk /s)
+        expect(correction.join('\n')).toMatch(/^# First .*--anonymous-auth=false.*Replace line \d+:\nscript "\S+curl -sk /s)
     })
 
     it('first asks for a test of a script that may get 401', () => {
-      for (const script of [strict, 'script /usr/local/bin/unknown']) expect(fix(script)[0]).toMatch(/^# First confirm that the script/)
+      for (const script of [strict, 'script /usr/local/bin/unknown'])
+        expect(fix(script)[0]).toMatch(/^# First confirm that `timeout 1 \/usr/)
     })
 
-    it('relies on a script that accepts any status or has credentials', () => {
+    it('keeps a script that accepts any status or has credentials', () => {
       for (const script of [requestScript, strict.replace('-o', '--cert /etc/check.pem -o')])
-        expect(fix(script, closed).join()).not.toContain('First')
+        expect(fix(script, closed).join()).not.toContain('script "')
     })
   })
 })

@@ -1,30 +1,18 @@
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
-import { afterAll, describe, expect, it } from 'vitest'
+import { symlinkSync, truncateSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
 import { hostsOfPaths } from '../../src/doctor/hosts-of-paths.js'
 import { limits } from '../../src/doctor/limits.js'
 import { rules } from '../../src/doctor/programs.js'
 import { redactionFor } from '../../src/doctor/secrets.js'
 import { cli } from '../cli/terminal.js'
+import { asJson, doctor, folders } from './folders.js'
 import { sample } from './samples.js'
 
-const root = mkdtempSync(join(tmpdir(), 'quorate-doctor-'))
-afterAll(() => rmSync(root, { recursive: true }))
-
-const folderWith = (files: Record<string, string | Buffer>): string => {
-  const folder = mkdtempSync(join(root, 'files-'))
-  for (const [path, content] of Object.entries(files)) {
-    mkdirSync(dirname(join(folder, path)), { recursive: true })
-    writeFileSync(join(folder, path), content)
-  }
-  return folder
-}
-const doctor = (cwd: string, ...words: string[]) => cli(['doctor', ...words], { host: { cwd } })
-const asJson = async (cwd: string, ...words: string[]) => JSON.parse((await doctor(cwd, ...words, '-o', 'json')).out)
+const folderWith = folders()
 
 const sound = sample('etcd/etcd.service').text
-const two = sample('etcd/etcd.service', ',e3=https://10.0.0.3:2380', '').text
+const two = sample('etcd/etcd.service', ',e3=https://10.0.0.3:2380', '', '=etcd', '=etcd of Kubernetes').text
 
 describe('quorate doctor', () => {
   it('shows place, line, consequence and correction, errors first', async () => {
@@ -36,8 +24,10 @@ describe('quorate doctor', () => {
                  14 | --initial-cluster=e1=https://10.0.0.1:2380,e2=https://10.0.0.2:2380\\
         mistake  etcd has 2 members.
         effect   If either machine fails, the API is down until that member is back.
-        fix      # Use three machines. Add each to a running cluster with etcdctl
-                 # member add.
+        fix      # First count the members with \`etcdctl member list\`. Add each new
+                 # one to a running cluster with \`etcdctl member add --learner\`, and
+                 # promote it when it runs: a voting member that does not run can stop
+                 # the cluster. For a new cluster:
                  --initial-cluster=e1=https://10.0.0.1:2380,e2=https://10.0.0.2:2380,NAME3=https://ADDRESS3:2380
 
       warning systemd/no-restart
@@ -46,14 +36,11 @@ describe('quorate doctor', () => {
         mistake  systemd does not restart etcd after a failure.
         effect   If etcd crashes, it stays down on this machine until somebody logs
                  in.
-        fix      [Service]
+        fix      # Add before line 6:
                  Restart=on-failure
                  RestartSec=1
 
-      Not examined
-        notes.txt: doctor has no rules for this kind of file
-
-      1 error, 1 warning in 1 file (etcd, systemd).
+      1 error, 1 warning in 1 file (etcd, systemd); 1 unrelated file.
       more: quorate explain etcd/quorum
       "
     `)
@@ -121,7 +108,7 @@ describe('quorate doctor', () => {
       nested: `kind: KubeletConfiguration\na: ${'[\n'.repeat(100_000)}`,
       aliases: `kind: KubeletConfiguration\na: &a b\nc:\n${'- *a\n'.repeat(limits.aliases + 1)}`,
       mac: two.replaceAll('\n', '\r'),
-      template: 'listen-client-urls: {{ urls }}',
+      template: 'listen-client-urls: {{ range .urls }}',
       [`${'d/'.repeat(limits.folderDepth + 1)}etcd.service`]: two,
     })
     symlinkSync('loop', join(folder, 'loop'))
@@ -133,7 +120,6 @@ describe('quorate doctor', () => {
       [
         "again: it is a link to what is read under its own name",
         "aliases: it has more than 100 aliases",
-        "binary: it is not a text file",
         "d: it is more than 32 folders deep",
         "etcd.service.bak: it is a sample or a backup of the file beside it",
         "large: it is larger than 1 MiB",

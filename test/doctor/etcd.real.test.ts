@@ -111,7 +111,7 @@ describe.skipIf(!binary)('the real etcd', () => {
     expect(finding).toMatchObject({ rule: 'etcd/peer-mismatch', harm: 'cannot-start' })
     expect((await start(wrong).ended).log).toContain('missing from --initial-advertise-peer-urls')
 
-    const corrected = [...wrong.filter((word) => !word.startsWith('--initial-advertise')), ...finding.correction]
+    const corrected = finding.correction.at(-1).split(' ').slice(1)
     expect(findingsFor(corrected)).toEqual([])
     for (const words of [corrected, wordsOf(second)]) start(words)
     await untilItWrites(first)

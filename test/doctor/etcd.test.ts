@@ -70,9 +70,9 @@ describe('a mistake', () => {
   })
 
   it('is corrected in the notation of its file', () => {
-    const correction = (file) => diagnose([file]).findings[0].correction
-    expect(correction(variables('"new"', '"exist"'))).toEqual(['ETCD_INITIAL_CLUSTER_STATE="new"'])
-    expect(correction(unit(state, '--initial-cluster-state=exist'))).toEqual([state])
+    const correction = (file) => diagnose([file]).findings[0].correction.filter((line) => !line.startsWith('#'))
+    expect(correction(variables('"new"', '"exist"'))).toEqual(['ETCD_INITIAL_CLUSTER_STATE="existing"'])
+    expect(correction(unit(state, '--initial-cluster-state=neu'))).toEqual([`${state} \\`])
     expect(correction(yaml('name: e1', 'name: x'))).toEqual(['name: e1'])
     expect(correction(pod('name=cp-3', 'name=x'))).toEqual(['- --name=cp-3'])
   })

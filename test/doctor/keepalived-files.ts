@@ -1,3 +1,4 @@
+import { corrected } from '../../bench/consequences/corrected.js'
 import { examine } from '../../src/doctor/examine.js'
 import type { Finding } from '../../src/doctor/finding.js'
 
@@ -31,26 +32,12 @@ export const keepalivedConf = ({ globals = [], script, instance = [], tracks = s
     '',
   ].join('\n')
 
-/** Applies the lines of a correction, as a reader would. */
-export const corrected = (parts: Parts, correction: readonly string[]): Parts => {
-  const lines = correction.filter((line) => !line.startsWith('#'))
-  const removed = /^# Remove (\w+)/.exec(correction[0] ?? '')?.[1]
-  const script = lines[0]?.startsWith('vrrp_script') ? lines.splice(0, lines.indexOf('}') + 1).slice(1, -1) : parts.script
-  const isOfScript = (line: string): boolean => /^(interval|timeout|fall|weight) /.test(line)
-  return {
-    globals: (parts.globals ?? []).filter((line) => line !== removed),
-    script: script && [...script, ...lines.filter(isOfScript)],
-    instance: [...(parts.instance ?? []), ...lines.filter((line) => !isOfScript(line))],
-    tracks: parts.tracks ?? parts.script !== undefined,
-  }
-}
-
-/** What the rules of keepalived find in these files, by host and path. */
+/** What the rules of keepalived find in these files, by host and path. All of them preempt, which has tests of its own. */
 export const findingsIn = (hosts: Record<string, Record<string, string>>): Finding[] =>
   examine({
     hosts: Object.entries(hosts).map(([name, files]) => ({ name, files: Object.entries(files).map(([path, text]) => ({ path, text })) })),
     unexamined: [],
-  }).findings.filter(({ rule }) => rule.startsWith('keepalived/'))
+  }).findings.filter(({ rule }) => rule.startsWith('keepalived/') && rule !== 'keepalived/takes-back')
 
 /** `holder`: lines that only lb-1 has. */
 export interface Case {
@@ -68,6 +55,12 @@ export const pairOf = (parts: Parts, holder: readonly string[] = []): [string, s
 
 export const findingsOfPair = ([first, second]: readonly [string, string]): Finding[] =>
   findingsIn({ 'lb-1': { 'lb-1/keepalived.conf': first }, 'lb-2': { 'lb-2/keepalived.conf': second } })
+
+/** Both files with all their corrections. */
+export const correctedPair = (pair: readonly [string, string], order = (findings: Finding[]) => findings): [string, string] => {
+  const of = (host: string) => order(findingsOfPair(pair)).flatMap((one) => (one.host === host ? [one.correction] : []))
+  return [corrected(pair[0], ...of('lb-1')), corrected(pair[1], ...of('lb-2'))]
+}
 
 /** One mistake each. bench/consequences/keepalived.ts runs them with the real keepalived. */
 export const cases: readonly Case[] = [

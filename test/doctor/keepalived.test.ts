@@ -8,7 +8,7 @@ import { vrrpInstancesOf } from '../../src/doctor/keepalived/instances.js'
 import { otherUsesOf } from '../../src/doctor/keepalived/other-uses.js'
 import { keepalived } from '../../src/doctor/keepalived/program.js'
 import { openSite } from '../../src/doctor/site.js'
-import { cases, corrected, findingsIn, findingsOfPair, keepalivedConf, pairOf, requestScript, sound } from './keepalived-files.js'
+import { cases, correctedPair, findingsIn, findingsOfPair, keepalivedConf, pairOf, requestScript, sound } from './keepalived-files.js'
 
 const shared = readFileSync(new URL('../fixtures/doctor/keepalived/keepalived.conf', import.meta.url), 'utf8')
 const good = keepalivedConf(sound)
@@ -38,7 +38,7 @@ describe('the parser of keepalived.conf', () => {
         checks: [{ kind: 'request', intervalMs: 2000, timeoutMs: 1000, fall: 2, rise: 1, weight: 0 }],
       },
     ])
-    expect(diagnosis(files[0].text)).toMatchObject({ findings: [], unexamined: [] })
+    expect(diagnosis(files[0].text)).toMatchObject({ findings: [{ rule: 'keepalived/takes-back' }], unexamined: [] })
   })
 
   it('compares the machines that one file describes', () => {
@@ -93,7 +93,7 @@ describe('the rules for keepalived', () => {
   it.each(cases)('finds $rule, and nothing after its correction', ({ rule, parts, holder }) => {
     const found = findingsOfPair(pairOf(parts, holder))
     expect(new Set(short(found))).toEqual(new Set([`${rule} error`]))
-    expect(findingsOfPair(pairOf(corrected(parts, found[0].correction), holder))).toEqual([])
+    expect(findingsOfPair(correctedPair(pairOf(parts, holder)))).toEqual([])
   })
 
   it('only warns of a check of the process if nothing shows that the address is that of the API', () => {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { closed, findingsAmong, virtualServer } from '../doctor/anonymous-files.js'
 import {
   cases,
-  corrected,
+  correctedPair,
   findingsIn,
   findingsOfPair,
   keepalivedConf,
@@ -20,16 +20,15 @@ const good = keepalivedConf(sound)
 
 describe.skipIf(!mayUnshare() || !hasProgram(root, '/usr/sbin/keepalived'))('doctor and the real keepalived', () => {
   it.each(cases)('keepalived accepts the correction of $rule without a warning', async ({ parts, holder }) => {
-    const [finding] = findingsOfPair(pairOf(parts, holder))
-    expect(await check(pairOf(corrected(parts, finding.correction), holder)[0])).toEqual({ exit: 0, output: '' })
+    expect(await check(correctedPair(pairOf(parts, holder))[0])).toEqual({ exit: 0, output: '' })
   })
 
   it('keepalived accepts all corrections of one file together', async () => {
     const parts = { globals: ['vrrp_strict'], script: [processScript, 'interval 5', 'fall 5', 'weight -1'], instance: ['advert_int 5'] }
     const findings = findingsOfPair(pairOf(parts)).filter(({ host }) => host === 'lb-1')
     expect(findings).toHaveLength(5)
-    for (const order of [findings, findings.toReversed()]) {
-      const after = pairOf(order.reduce((all, { correction }) => corrected(all, correction), parts))
+    for (const order of [(all) => all, (all) => all.toReversed()]) {
+      const after = correctedPair(pairOf(parts), order)
       expect(await check(after[0])).toEqual({ exit: 0, output: '' })
       expect(findingsOfPair(after)).toEqual([])
     }

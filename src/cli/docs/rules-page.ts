@@ -6,9 +6,10 @@ import { generatedNote, markdownTable } from './markdown.js'
 const limitRows = [
   ['Size of a file', `${limits.fileBytes / 2 ** 20} MiB`, 'the file is not examined'],
   ['Length of a line', `${limits.lineCharacters} characters`, 'the file is not examined'],
-  ['Nested blocks or includes', `${limits.nesting}`, 'the file is not examined'],
+  ['Nested blocks, includes or here-documents', `${limits.nesting}`, 'the file is not examined'],
   ['Included files of one configuration', `${limits.includes}`, 'the file is not examined'],
   ['Sections of haproxy, lines of a section, directives of a block of nginx', `${mostParts}`, 'the file is not examined'],
+  ['Configurations within one file', `${limits.embedded}`, 'the file is not examined'],
   ['Aliases in a YAML document', `${limits.aliases}`, 'the file is not examined'],
   ['Nested folders', `${limits.folderDepth}`, 'the folder is not examined'],
   ['Files and folders', `${limits.entries}`, 'nothing is examined (Q8002)'],

@@ -1,17 +1,20 @@
 import type { Diagnosis } from '../../doctor/examine.js'
 import type { Finding } from '../../doctor/finding.js'
+import type { Patch } from '../../doctor/patch/patch.js'
 import { nameOf } from '../../doctor/site.js'
+import { shellQuote } from '../../machine/process.js'
 import { plural } from '../../report/format.js'
 import { wrap } from '../help.js'
 import { cutTo, type Palette } from '../style.js'
 
-const placeText = ({ host, at }: Finding): string => (at ? `${nameOf({ host, path: at.file })}:${at.line}` : (host ?? ''))
+const placeText = ({ host, at }: Pick<Finding, 'host' | 'at'>): string =>
+  at ? `${nameOf({ host, path: at.file })}:${at.line}` : (host ?? '')
 
 /** Findings that differ only in their place, as on hosts with the same file, are shown once. */
 const grouped = (findings: readonly Finding[]): Finding[][] => {
   const groups = new Map<string, Finding[]>()
   for (const one of findings) {
-    const key = JSON.stringify([one.rule, one.severity, one.source, one.message, one.consequence, one.correction])
+    const key = JSON.stringify([one.rule, one.severity, one.source, one.message, one.consequence, one.doubt, one.correction])
     const group = groups.get(key) ?? []
     groups.set(key, group)
     group.push(one)
@@ -22,7 +25,7 @@ const grouped = (findings: readonly Finding[]): Finding[][] => {
 const findingLines = (group: readonly Finding[], paint: Palette, columns: number): string[] => {
   const [first] = group
   if (!first) return []
-  const { severity, rule, at, source, message, consequence, correction } = first
+  const { severity, rule, at, source, message, consequence, doubt, correction } = first
   const labelled = (label: string, lines: readonly string[]): string[] =>
     lines.map((line, i) => `  ${paint.dim((i === 0 ? label : '').padEnd(9))}${line}`)
   const fitted = (text: string): string[] => wrap(text, Math.max(30, columns - 11))
@@ -38,6 +41,7 @@ const findingLines = (group: readonly Finding[], paint: Palette, columns: number
     ...labelled('', source ? [`${paint.dim(`${at?.line} |`)} ${cutTo(source, 240)}`] : []),
     ...labelled('mistake', fitted(message)),
     ...labelled('effect', fitted(consequence).map(paint.bold)),
+    ...labelled('doubt', doubt ? fitted(doubt) : []),
     ...labelled('fix', corrected),
     '',
   ]
@@ -45,27 +49,38 @@ const findingLines = (group: readonly Finding[], paint: Palette, columns: number
 
 const mostUnexamined = 20
 
-const unexaminedLines = ({ unexamined }: Diagnosis, paint: Palette, all: boolean): string[] => {
+const unexaminedLines = (diagnosis: Diagnosis, isPartial: boolean, paint: Palette, all: boolean): string[] => {
+  const unexamined = diagnosis.unexamined.filter((one) => (one.isPartial === true) === isPartial)
   if (unexamined.length === 0) return []
   const shown = all ? unexamined : unexamined.slice(0, mostUnexamined)
   const more = unexamined.length - shown.length
   return [
-    paint.bold('Not examined'),
+    paint.bold(isPartial ? 'Examined only in part' : 'Not examined'),
     ...shown.map(({ what, reason }) => `  ${what}: ${paint.dim(reason)}`),
     ...(more > 0 ? [`  and ${more} more, which --verbose lists`] : []),
     '',
   ]
 }
 
-const summaryLines = ({ findings, silenced, examined, isLive }: Diagnosis, paint: Palette, columns: number): string[] => {
+const summaryLines = (
+  { findings, silenced, examined, unexamined, unrelated, isLive }: Diagnosis,
+  paint: Palette,
+  columns: number,
+): string[] => {
   if (!isLive && examined.length + findings.length + silenced.length === 0) return []
   const errors = findings.filter(({ severity }) => severity === 'error').length
   const hosts = new Set(examined.flatMap(({ host }) => host ?? [])).size
   const programs = [...new Set(examined.flatMap((one) => one.programs))].join(', ')
   const verdict = findings.length === 0 ? 'No findings' : `${plural(errors, 'error')}, ${plural(findings.length - errors, 'warning')}`
   const where = examined.length > 0 ? ` in ${plural(examined.length, 'file')}${hosts > 1 ? ` of ${hosts} hosts` : ''} (${programs})` : ''
+  const partial = unexamined.filter(({ isPartial }) => isPartial).length
+  const besides = [
+    ...(partial > 0 ? [`${partial} more examined only in part`] : []),
+    ...(silenced.length > 0 ? [`${silenced.length} silenced`] : []),
+    ...(unrelated ? [plural(unrelated, 'unrelated file')] : []),
+  ]
   return [
-    ...wrap(`${verdict}${where}${silenced.length > 0 ? `; ${silenced.length} silenced` : ''}.`, columns).map(paint.bold),
+    ...wrap(`${[verdict + where, ...besides].join('; ')}.`, columns).map(paint.bold),
     ...(findings[0] ? [`${paint.dim('more:')} quorate explain ${findings[0].rule}`] : []),
   ]
 }
@@ -73,9 +88,21 @@ const summaryLines = ({ findings, silenced, examined, isLive }: Diagnosis, paint
 /** The result of `quorate doctor`. `all` lists everything that was not examined. */
 export const diagnosisText = (diagnosis: Diagnosis, paint: Palette, columns: number, all: boolean): string =>
   [
+    ...unexaminedLines(diagnosis, true, paint, all),
     ...grouped(diagnosis.findings).flatMap((group) => findingLines(group, paint, columns)),
-    ...unexaminedLines(diagnosis, paint, all),
+    ...unexaminedLines(diagnosis, false, paint, all),
     ...summaryLines(diagnosis, paint, columns),
+  ]
+    .map((line) => `${line}\n`)
+    .join('')
+
+/** What `quorate doctor --diff` says besides its patch. */
+export const besidePatch = ({ unexamined }: Diagnosis, { text, folder, left }: Patch): string =>
+  [
+    ...(left.length > 0 ? ['Not in the patch; quorate doctor shows these corrections without --diff:'] : []),
+    ...left.map(({ rule, reason, ...place }) => `  ${[placeText(place), rule].filter(Boolean).join(' ')}: ${reason}`),
+    ...(unexamined.length > 0 ? [`quorate doctor also names ${plural(unexamined.length, 'place')} that it has not examined.`] : []),
+    text ? `Save the patch and read it, then: patch -p1 -d ${shellQuote(folder)} < FILE` : 'The patch is empty.',
   ]
     .map((line) => `${line}\n`)
     .join('')

@@ -1,6 +1,7 @@
 import type { Mistake } from '../finding.js'
 import { switches, written } from '../formats/command-line.js'
-import { booleanOf, isPlaceholder, placeOfSetting, type Setting } from '../formats/setting.js'
+import { replaceLine, setFlags } from '../formats/set-flags.js'
+import { booleanOf, isPlaceholder, linesOf, placeOfSetting, type Setting } from '../formats/setting.js'
 import { strayMistakes } from '../formats/strays.js'
 import { isAddress, urlOf } from '../formats/url.js'
 import { yamlMistake } from '../formats/yaml.js'
@@ -38,42 +39,51 @@ const faultOf = (text: string, name: string): [fault: string, right: string] | u
   return [`has "${url.host}", but etcd listens only on an IP address or localhost`, `${url.scheme}://ADDRESS:${url.port}`]
 }
 
-const valueMistake = (member: Member, name: string, setting: Setting): Mistake | undefined => {
-  const { value } = setting
-  const fix = (message: string, right: string): Mistake => stops(setting, `${name} ${message}.`, written(member, name, right))
+/** What is wrong with a value, and the right one. */
+const valueFault = (name: string, value: string): [fault: string, right: string] | undefined => {
   const matters = urlLists.test(name) || numbers.test(name) || switches.test(name) || /^initial-cluster(-state)?$/.test(name)
-  if (!matters || value === '') return undefined
-  if (/[“”‘’＂，：]/.test(value))
-    return fix('has typographic quotes or punctuation, which stay in the value', value.replace(/[“”‘’＂]/g, '').normalize('NFKC'))
+  if (!matters || value === '' || isPlaceholder(value)) return undefined
   if (name === 'initial-cluster-state')
-    return /^(new|existing)$/.test(value) ? undefined : fix(`is "${value}", but must be new or existing`, 'new')
+    return /^(new|existing)$/.test(value)
+      ? undefined
+      : [`is "${value}", but must be new or existing`, /^(ex|old|join)/i.test(value) ? 'existing' : 'new']
   if (numbers.test(name))
     return /^-?(\d[\d_]*|0x[\da-f]+)$/i.test(value)
       ? undefined
-      : fix(`is "${value}", but must be a number without a unit`, /^\d+ms$/.test(value) ? value.slice(0, -2) : 'NUMBER')
+      : [`is "${value}", but must be a number without a unit`, /^\d+ms$/.test(value) ? value.slice(0, -2) : 'NUMBER']
   if (switches.test(name))
     return booleanOf(value) === undefined
-      ? fix(`is "${value}", but must be true or false`, /^(no|off)$/i.test(value) ? 'false' : 'true')
+      ? [`is "${value}", but must be true or false`, /^(no?|off|f|dis)/i.test(value) ? 'false' : 'true']
       : undefined
   if (name === 'initial-cluster') {
     const nameless = peersIn(value).find((peer) => !peer.url)
-    if (nameless) return fix(`has "${nameless.name}", which is not of the form NAME=URL`, 'NAME=https://ADDRESS:2380,...')
+    if (nameless) return [`has "${nameless.name}", which is not of the form NAME=URL`, 'NAME=https://ADDRESS:2380,...']
     const faults = peersIn(value).map((peer) => ({ ...peer, fault: faultOf(peer.url?.text ?? '', name) }))
     const first = faults.find(({ fault }) => fault)?.fault
-    return first && fix(first[0], faults.map((peer) => `${peer.name}=${peer.fault?.[1] ?? peer.url?.text}`).join())
+    return first && [first[0], faults.map((peer) => `${peer.name}=${peer.fault?.[1] ?? peer.url?.text}`).join()]
   }
   const urls = value.split(',').map((text) => ({ text: text.trim(), fault: faultOf(text.trim(), name) }))
   const first = urls.find(({ fault }) => fault)?.fault
-  return (
-    first &&
-    fix(
-      first[0],
-      urls
-        .map(({ text, fault }) => fault?.[1] ?? text)
-        .filter(Boolean)
-        .join(),
-    )
+  const right = urls.map(({ text, fault }) => fault?.[1] ?? text).filter(Boolean)
+  return first && [first[0], right.join()]
+}
+
+/** A variable whose line has nothing else, apart from a comment. */
+const isOwnLine = ({ file, line }: Setting): boolean => /^ETCD_\w+=(?!["'][^"']*$).*[^\\]$/.test(linesOf(file)[line - 1]?.trim() ?? '')
+
+/** One finding for all lines of a file, each with the value that is right in all respects. */
+const typographicMistakes = (member: Member): Mistake[] => {
+  const settings = member.typographic.flatMap((name) => {
+    const setting = member.flags.get(name)
+    return setting ? { name, setting, right: valueFault(name, setting.value)?.[1] ?? setting.value } : []
+  })
+  const home = settings[0]?.setting
+  if (!home) return []
+  const correction = settings.flatMap(({ name, setting, right }) =>
+    isOwnLine(setting) ? replaceLine(home, setting, written(member, name, right)) : ['# Set:', written(member, name, right)],
   )
+  const names = settings.map(({ name }) => name).join(', ')
+  return [stops(home, `Typographic quotes or punctuation stay in the value of ${names}.`, ...correction)]
 }
 
 function* combinationMistakes(member: Member): Iterable<Mistake> {
@@ -107,8 +117,7 @@ function* combinationMistakes(member: Member): Iterable<Mistake> {
     yield stops(
       timing,
       `election-timeout is ${electionMs} ms, but must be between five times heartbeat-interval and 50000 ms.`,
-      written(member, 'heartbeat-interval', '100'),
-      written(member, 'election-timeout', '1000'),
+      ...setFlags(member, timing, { 'heartbeat-interval': '100', 'election-timeout': '1000' }),
     )
 }
 
@@ -122,9 +131,10 @@ heartbeats. It also exits if a word of its command belongs to no flag.`,
     for (const member of membersOf(site)) {
       if (member.syntaxError) yield yamlMistake(member.syntaxError)
       yield* strayMistakes(member)
+      yield* typographicMistakes(member)
       for (const [name, setting] of member.flags) {
-        const mistake = isPlaceholder(setting.value) ? undefined : valueMistake(member, name, setting)
-        if (mistake) yield mistake
+        const [fault, right = ''] = (member.typographic.includes(name) ? undefined : valueFault(name, setting.value)) ?? []
+        if (fault) yield stops(setting, `${name} ${fault}.`, ...setFlags(member, setting, { [name]: right }))
       }
       yield* combinationMistakes(member)
     }
@@ -138,7 +148,7 @@ export const commentInValue: Rule = {
   *check(site) {
     for (const member of membersOf(site))
       for (const [name, setting] of member.flags) {
-        if (!setting.comment) continue
+        if (!setting.comment || member.typographic.includes(name)) continue
         // Directly after a URL, the comment is a valid fragment.
         const isUrl = urlLists.test(name) || name === 'initial-cluster'
         const isFatal =
@@ -148,7 +158,12 @@ export const commentInValue: Rule = {
           message: `systemd adds the comment to the value of ${name}.`,
           consequence: isFatal ? 'etcd exits at its start.' : 'etcd gets another value than the one that you see.',
           harm: isFatal ? 'cannot-start' : undefined,
-          correction: ['# Put the comment on a line of its own.', written(member, name, setting.value)],
+          correction: [
+            '# Put the comment on a line of its own.',
+            ...(isOwnLine(setting)
+              ? replaceLine(setting, setting, written(member, name, setting.value))
+              : [written(member, name, setting.value)]),
+          ],
         }
       }
   },
@@ -166,7 +181,10 @@ same value. This is a warning because the files do not show the version.`,
         ...placeOfSetting(member),
         message: `Both a flag and a variable set ${member.doubled.join(', ')}.`,
         consequence: 'etcd 3.4 and later exit at their start.',
-        correction: [`# Remove ${member.doubled.map((name) => `--${name}`).join(', ')} from the command.`],
+        correction: [
+          '# First compare both values in `systemctl cat etcd` and its environment file. If they are equal:',
+          `# Remove ${member.doubled.map((name) => `--${name}`).join(', ')} from the command.`,
+        ],
       }
     }
   },

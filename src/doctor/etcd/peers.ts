@@ -1,5 +1,7 @@
+import { firstConfirm } from '../correction.js'
 import type { Mistake } from '../finding.js'
 import { written } from '../formats/command-line.js'
+import { setFlags } from '../formats/set-flags.js'
 import { placeOfSetting } from '../formats/setting.js'
 import { isAddress, isLoopback, isWildcard, type Url } from '../formats/url.js'
 import type { Rule } from '../program.js'
@@ -16,7 +18,12 @@ const about = (member: Member, name: string, message: string, consequence: strin
   message,
   consequence,
   harm: 'cannot-start',
-  correction: [right.startsWith('#') ? right : written(member, name, right)],
+  correction: right.startsWith('#')
+    ? [right]
+    : [
+        '# First compare this with `etcdctl member list`, if the cluster runs. What it shows counts.',
+        ...setFlags(member, member.flags.get(name) ?? member, { [name]: right }),
+      ],
 })
 
 /** Two names, or a name and an address, can stand for the same host. */
@@ -191,7 +198,14 @@ Members with data ignore the state, and installers set it after the first start,
         ...placeOfSetting(first.flags.get('initial-cluster-state') ?? first),
         message: 'All members have the state existing.',
         consequence: 'Unless the members already have data, each of them exits at its start.',
-        correction: ['# On all members, and only for the first start:', written(first, 'initial-cluster-state', 'new')],
+        correction: [
+          firstConfirm(
+            'etcdctl member list',
+            'finds no cluster, and use this only for the first start',
+            'an empty member founds a second one',
+          ),
+          written(first, 'initial-cluster-state', 'new'),
+        ],
       }
     }
   },

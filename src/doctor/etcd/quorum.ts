@@ -61,7 +61,10 @@ warning, unless doctor can ask the cluster. If one member is intended, silence t
       const three = [0, 1, 2].map((i) => entries[i] ?? `NAME${i + 1}=${scheme}://ADDRESS${i + 1}:2380`).join()
       const correction = member.isOfKubeadm
         ? ['# Join control planes until there are three.', 'kubeadm join ENDPOINT --control-plane ...']
-        : ['# Use three machines. Add each to a running cluster with etcdctl member add.', written(member, 'initial-cluster', three)]
+        : [
+            '# First count the members with `etcdctl member list`. Add each new one to a running cluster with `etcdctl member add --learner`, and promote it when it runs: a voting member that does not run can stop the cluster. For a new cluster:',
+            written(member, 'initial-cluster', three),
+          ]
       const members = count === 1 ? 'one member' : `${count} members`
       const loss = count === 1 ? 'its machine fails' : 'either machine fails'
       if (count < 3 && isCertain)

@@ -15,6 +15,8 @@ export interface Member extends Invocation {
   /** kubeadm lists only the members that existed when this one joined. */
   isOfKubeadm: boolean
   syntaxError?: Setting
+  /** Settings with typographic quotes or punctuation. `flags` has them as they are meant. */
+  typographic: string[]
 }
 
 const mainSettings = '(listen-(client|peer)-urls|initial-cluster|advertise-client-urls)'
@@ -36,7 +38,20 @@ const memberOf = (start: Invocation): Member => {
     if (flags.has(name)) doubled.push(name)
     else flags.set(name, Object.assign({ ...setting, value: joined(setting.value) }, { isVariable: true }))
   }
-  return { ...start, flags, doubled, isOfKubeadm: start.form === 'pod' && start.file.text.includes('/etc/kubernetes/pki/etcd') }
+  const typographic = [...flags].flatMap(([name, setting]) => {
+    if (!/[“”‘’＂，：]/.test(setting.value)) return []
+    flags.set(name, { ...setting, value: setting.value.replace(/[“”‘’＂]/g, '').normalize('NFKC') })
+    return name
+  })
+  const isComplete = start.isComplete && !start.file.origin?.hiddenFrom
+  return {
+    ...start,
+    isComplete,
+    flags,
+    doubled,
+    typographic,
+    isOfKubeadm: start.form === 'pod' && start.file.text.includes('/etc/kubernetes/pki/etcd'),
+  }
 }
 
 const bare = (file: SourceFile, form: Member['form']): Invocation => ({

@@ -1,8 +1,9 @@
 import { etcdElectionMs } from '../../config/outage/etcd.js'
+import { firstConfirm } from '../correction.js'
 import { seriousOutageMs, spanText } from '../finding.js'
-import { written } from '../formats/command-line.js'
-import { booleanOf, placeOfSetting } from '../formats/setting.js'
-import { isLoopback, isPlainOnNetwork, isWildcard } from '../formats/url.js'
+import { removeSwitch, setFlags } from '../formats/set-flags.js'
+import { booleanOf, placeOfSetting, type Setting } from '../formats/setting.js'
+import { isLoopback, isWildcard } from '../formats/url.js'
 import type { Program, Rule } from '../program.js'
 import { broken, commentInValue, setTwice } from './broken.js'
 import { lacks, membersOf, urlsIn, valueIn } from './member.js'
@@ -16,10 +17,16 @@ const listeners = [
   { name: 'listen-peer-urls', prefix: 'peer-', who: 'peers' },
 ] as const
 
-const tlsLines = (member: Member, prefix: string, settings: Record<string, string>): string[] =>
-  member.form === 'yaml'
-    ? [`${prefix || 'client-'}transport-security:`, ...Object.entries(settings).map(([name, value]) => `  ${name}: ${value}`)]
-    : Object.entries(settings).map(([name, value]) => written(member, prefix + name, value))
+const tlsLines = (member: Member, home: Setting, prefix: string, settings: Record<string, string>): string[] => {
+  const missing = Object.entries(settings).filter(([name, value]) => value === 'true' || !member.flags.has(prefix + name))
+  return member.form === 'yaml'
+    ? [`# In ${prefix || 'client-'}transport-security:`, ...missing.map(([name, value]) => `${name}: ${value}`)]
+    : setFlags(member, home, Object.fromEntries(missing.map(([name, value]) => [prefix + name, value])))
+}
+
+/** A placeholder for the address of a machine is on the network too. */
+const hasPlainUrl = ({ value }: Setting): boolean =>
+  value.split(',').some((url) => /^\s*http:\/\/(?!localhost|127\.|\[::1\])[^:]/.test(url))
 
 const verifying = { 'trusted-ca-file': '/etc/etcd/pki/ca.crt', 'client-cert-auth': 'true' }
 
@@ -32,7 +39,7 @@ for clients and for peers. Plain HTTP on loopback is not reported.`,
     for (const member of membersOf(site))
       for (const { name, prefix, who } of listeners) {
         const setting = member.flags.get(name)
-        if (!setting || !urlsIn(member, name).some(isPlainOnNetwork)) continue
+        if (!setting || !hasPlainUrl(setting)) continue
         const file = `/etc/etcd/pki/${prefix ? 'peer' : 'server'}`
         yield {
           ...placeOfSetting(setting),
@@ -42,8 +49,13 @@ for clients and for peers. Plain HTTP on loopback is not reported.`,
             : 'Anybody who reaches this port can read all Secrets and change the cluster.',
           harm: 'exposes-data',
           correction: [
-            written(member, name, setting.value.replaceAll('http://', 'https://')),
-            ...tlsLines(member, prefix, { 'cert-file': `${file}.crt`, 'key-file': `${file}.key`, ...verifying }),
+            firstConfirm(
+              `openssl verify -CAfile ${verifying['trusted-ca-file']} ${file}.crt`,
+              `prints OK on every member, and that all ${prefix ? 'members' : 'API servers'} have certificates too`,
+              'these lines stop etcd and the API',
+            ),
+            ...setFlags(member, setting, { [name]: setting.value.replaceAll('http://', 'https://') }),
+            ...tlsLines(member, setting, prefix, { 'cert-file': `${file}.crt`, 'key-file': `${file}.key`, ...verifying }),
             prefix
               ? '# Also change the advertised URLs; in a running cluster, with etcdctl member update.'
               : '# Also change advertise-client-urls, and --etcd-servers of the API servers.',
@@ -74,7 +86,14 @@ whether etcd's own users and passwords are switched on; the API server cannot us
         ...placeOfSetting(setting),
         message: 'etcd accepts clients without a certificate.',
         consequence: "Unless etcd's own authentication is on, anybody who reaches this port can read all Secrets.",
-        correction: tlsLines(member, '', verifying),
+        correction: [
+          firstConfirm(
+            `openssl verify -CAfile ${verifying['trusted-ca-file']} CERTIFICATE`,
+            'prints OK for the --etcd-certfile of every API server',
+            'these lines stop the API',
+          ),
+          ...tlsLines(member, setting, '', verifying),
+        ],
       }
     }
   },
@@ -93,7 +112,10 @@ const noLoopback: Rule = {
         ...placeOfSetting(setting),
         message: 'etcd does not listen for clients on 127.0.0.1.',
         consequence: 'On this machine, etcdctl without --endpoints reports a healthy member as unreachable.',
-        correction: [written(member, 'listen-client-urls', `${setting.value},${urls[0].scheme}://127.0.0.1:${urls[0].port}`)],
+        correction: [
+          firstConfirm(`ss -Hltn src 127.0.0.1:${urls[0].port}`, 'prints nothing', 'etcd does not start'),
+          ...setFlags(member, setting, { 'listen-client-urls': `${setting.value},${urls[0].scheme}://127.0.0.1:${urls[0].port}` }),
+        ],
       }
     }
   },
@@ -115,7 +137,14 @@ be about ten times the round trip between members, and the default of 1000 ms fi
         message: `The election timeout is ${electionMs} ms.`,
         consequence: `If the leader of etcd fails, the API is down for ${spanText(span)}.`,
         outages: ['etcd-leader-kill', 'etcd-leader-freeze'].map((fault) => ({ fault, span })),
-        correction: [written(member, 'heartbeat-interval', '100'), written(member, 'election-timeout', '1000')],
+        correction: [
+          firstConfirm(
+            'ping',
+            'between all members stays below 100 ms, and then change all of them',
+            'they elect a leader again and again',
+          ),
+          ...setFlags(member, setting, { 'heartbeat-interval': '100', 'election-timeout': '1000' }),
+        ],
       }
     }
   },
@@ -135,21 +164,28 @@ memory or in a temporary folder lose confirmed writes when the machine restarts.
           message: 'force-new-cluster is still set.',
           consequence: 'At its next restart, this member drops all others and goes on alone, with data that diverges from theirs.',
           harm: 'cuts-normal-use',
-          correction: ['# Remove this line.'],
+          correction: removeSwitch(force, 'force-new-cluster'),
         }
       if (noSync && booleanOf(noSync.value))
         yield {
           ...placeOfSetting(noSync),
           message: 'etcd does not wait for its disk.',
           consequence: 'A loss of power can lose confirmed writes.',
-          correction: ['# Remove this line.'],
+          correction: removeSwitch(noSync, 'unsafe-no-fsync'),
         }
       if (folder && member.form !== 'pod' && /^\/(tmp|run|dev\/shm)(\/|$)/.test(folder.value))
         yield {
           ...placeOfSetting(folder),
           message: 'The data is in a temporary folder.',
           consequence: 'After a reboot, the member can be without data, and then cannot join again by itself.',
-          correction: ['# Stop the member and move its data first.', written(member, 'data-dir', '/var/lib/etcd')],
+          correction: [
+            firstConfirm(
+              'ls /var/lib/etcd/member',
+              'finds the data, after you have stopped the member and moved it',
+              'the member starts empty',
+            ),
+            ...setFlags(member, folder, { 'data-dir': '/var/lib/etcd' }),
+          ],
         }
     }
   },

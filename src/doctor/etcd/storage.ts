@@ -1,3 +1,4 @@
+import { firstConfirm } from '../correction.js'
 import { written } from '../formats/command-line.js'
 import { linesOf, placeOfSetting } from '../formats/setting.js'
 import type { Rule, SourceFile } from '../program.js'
@@ -27,7 +28,14 @@ may depend on. Use a local disk. doctor sees this only if the fstab of the host 
         ...placeOfSetting(setting),
         message: `${folder} is on a file system of the type ${type}.`,
         consequence: 'If the file server is slow or down, so is every member that uses it.',
-        correction: ['# Stop the member and move its data to a local disk first.', written(member, 'data-dir', 'FOLDER')],
+        correction: [
+          firstConfirm(
+            'ls FOLDER/member',
+            'finds the data, after you have stopped the member and moved it to a local disk',
+            'the member starts empty',
+          ),
+          written(member, 'data-dir', 'FOLDER'),
+        ],
       }
     }
   },

@@ -30,8 +30,14 @@ export const booleanOf = (value: string | undefined): boolean | undefined => {
   return /^(0|f|F|false|FALSE|False)$/.test(value ?? '') ? false : undefined
 }
 
+const split = new WeakMap<SourceFile, string[]>()
+
 /** The lines without a byte order mark and carriage returns. */
-export const linesOf = ({ text }: SourceFile): string[] => text.replace(/^\uFEFF/, '').split(/\r?\n/)
+export const linesOf = (file: SourceFile): readonly string[] => {
+  const lines = split.get(file) ?? file.text.replace(/^\uFEFF/, '').split(/\r?\n/)
+  split.set(file, lines)
+  return lines
+}
 
 /** Scripts and pages that only contain a configuration. */
 export const isProse = ({ path, text }: SourceFile): boolean =>

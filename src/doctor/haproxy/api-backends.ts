@@ -1,7 +1,7 @@
 import { listenAddress } from '../proxy/endpoint.js'
 import { hasPlaceholder } from '../proxy/placeholder.js'
 import { type Clues, servingApi } from '../proxy/recognise-api.js'
-import type { ApiProxy, ProxyListener } from '../proxy/summary.js'
+import { type ApiProxy, optionsOf, type ProxyListener } from '../proxy/summary.js'
 import { isCertain } from './check-sections.js'
 import {
   type HaproxyConfig,
@@ -16,7 +16,7 @@ import {
   setting,
 } from './config.js'
 import { type HealthCheck, healthCheckOf, timeoutMs } from './health-check.js'
-import { endpointOf, type Server, serversOf } from './servers.js'
+import { endpointOf, optionsOn, type Server, serversOf } from './servers.js'
 
 export interface Backend {
   section: Section
@@ -37,12 +37,18 @@ export interface ApiBackend extends Backend {
 }
 
 export const listenersOf = (frontend: Section): ProxyListener[] =>
-  ownLines(frontend, 'bind').flatMap(({ words, at }) =>
+  ownLines(frontend, 'bind').flatMap(({ words, raw, at }) =>
     (words[1] ?? '')
       .split(',')
       .map(endpointOf)
       .filter(({ address }) => !/^\/|^\w+@/.test(address))
-      .map(({ address, port }) => ({ address: listenAddress(address), port, transparent: words.includes('transparent'), at })),
+      .map(({ address, port }) => ({
+        address: listenAddress(address),
+        port,
+        transparent: words.includes('transparent'),
+        ...optionsOf(raw.slice(2)),
+        at,
+      })),
   )
 
 export const endsTls = (frontend: Section): boolean => ownLines(frontend, 'bind').some(({ words }) => words.includes('ssl'))
@@ -119,7 +125,18 @@ const summarise = (config: HaproxyConfig, backend: Backend, checks: ApiBackend['
     backend: section.name,
     at: section.at,
     listeners: frontends.flatMap(listenersOf),
-    servers: servers.map(({ name, address, port, options, line }) => ({ name, address, port, backup: options.has('backup'), at: line.at })),
+    servers: servers.map(({ name, address, port, options, line }) => ({
+      name,
+      address,
+      port,
+      backup: options.has('backup'),
+      ...optionsOf(
+        optionsOn(line).flatMap(({ name, index, value }) =>
+          /^(backup|id|cookie|addr|track)$/.test(name) ? [] : line.raw.slice(index, index + (value === undefined ? 1 : 2)),
+        ),
+      ),
+      at: line.at,
+    })),
     listsAllServers:
       !section.repeats &&
       !servers.some(({ line, options }) => line.words[0] === 'server-template' || options.has('resolvers')) &&
@@ -152,7 +169,7 @@ const found = new WeakMap<HaproxyConfig, ApiBackend[]>()
 export const apiBackendsOf = (config: HaproxyConfig): ApiBackend[] => {
   const backends =
     found.get(config) ??
-    servingApi(backendsOf(config), cluesOf).map((whole) => {
+    servingApi(backendsOf(config), cluesOf, config.apiNames).map((whole) => {
       const backend = { ...whole, frontends: whole.frontends.filter((one) => one === whole.section || isCertain(one)) }
       const checks = new Map(backend.servers.map((server) => [server, checkOf(config, backend.section, server)]))
       return {

@@ -14,7 +14,7 @@ const repeated = <Item extends { name: string }>(items: readonly Item[]): Item[]
 function* checkServers(section: Section, config: HaproxyConfig): Generator<Refusal> {
   const servers = serversOf(section).filter(({ line }) => line.words[0] === 'server')
   for (const { name, line, options } of repeated(servers))
-    if (!options.has('id'))
+    if (!options.has('id') && !section.repeats)
       yield { at: line.at, message: `${section.name} has two servers named ${name}`, correction: line.raw.with(1, `${name}-2`).join(' ') }
   if (config.isFragment) return
   const verifies = ownLines({ lines: config.global }, 'ssl-server-verify', 'none').length === 0
@@ -25,7 +25,7 @@ function* checkServers(section: Section, config: HaproxyConfig): Generator<Refus
       yield {
         at: line.at,
         message: `The server ${name} uses TLS without ca-file or verify none`,
-        correction: `${line.raw.join(' ')} verify none`,
+        correction: `${line.raw.join(' ')} ${options.has('ssl') ? 'ca-file PATH' : 'verify none'}`,
       }
     const isAddress = /^[\d.]+$/.test(address)
     if (isAddress && portText === undefined && options.has('check') && !options.has('port') && !options.has('addr') && !connect)
@@ -36,8 +36,13 @@ function* checkServers(section: Section, config: HaproxyConfig): Generator<Refus
 /** What haproxy refuses after it has read all lines. `isElsewhere` tells whether a backend may be in another file. */
 export function* checkSections(config: HaproxyConfig, isElsewhere: (backend: string) => boolean): Generator<Refusal> {
   const certain = config.sections.filter(isCertain)
-  for (const { kind, name, at } of new Set([...repeated(certain.filter(isBackend)), ...repeated(certain.filter(isFrontend))]))
-    yield { at, message: `Two sections are named ${name}`, correction: `${kind} ${name}-2` }
+  const always = certain.filter(({ isOptional }) => !isOptional)
+  for (const { kind, name, at } of new Set([...repeated(always.filter(isBackend)), ...repeated(always.filter(isFrontend))]))
+    yield {
+      at,
+      message: `Two sections are named ${name}`,
+      correction: `# Remove one, or rename it and the lines that use it: ${kind} ${name}-2`,
+    }
   const backends = new Map(config.sections.filter(isBackend).map((backend) => [backend.name, backend]))
   const namesAreKnown = ![...backends.keys()].some(hasPlaceholder) && certain.length === config.sections.length
   for (const frontend of certain.filter((one) => isFrontend(one) && !setting(one, 'disabled')))

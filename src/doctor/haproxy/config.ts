@@ -17,12 +17,16 @@ export interface Section {
   uncertain: boolean
   /** A template repeats some of its lines. */
   repeats: boolean
+  /** A template writes it only in some cases. */
+  isOptional: boolean
 }
 
 export interface HaproxyConfig {
   global: Line[]
   sections: Section[]
   refusals: Refusal[]
+  /** The backends that serve the API, as the user says. */
+  apiNames?: readonly string[]
   /** The file has neither `global` nor `defaults`, so another file may supply settings. */
   isFragment: boolean
 }

@@ -8,9 +8,13 @@ import { checkSections } from './check-sections.js'
 import { Conditions } from './conditions.js'
 import { ancestry, type HaproxyConfig, isBackend, type Line, type Section } from './config.js'
 import { otherSections, proxySections, removedIn, renamed } from './keywords.js'
+import { Branches, withInlineStatements } from './template.js'
 import { splitWords } from './words.js'
 
 const mostRefusals = 20
+
+/** Lines that no rule about the API depends on. */
+const isUnimportant = /^(log|stats|maxconn|errorfile|description|acl|balance|capture|compression|option (\w*log\w*|forwardfor|http-\S+))\b/
 
 /** Reads files one after the other, as haproxy does with several `-f`. */
 class Parser {
@@ -20,6 +24,9 @@ class Parser {
   private readonly namedDefaults = new Map<string, Section>()
   private defaults: Section | undefined
   private current: Section | 'global' | 'other' | undefined
+  private readonly branches = new Branches()
+  /** The branch of a template in which the current section begins. */
+  private opening = 0
   private doubts = 0
   private indents = false
 
@@ -30,7 +37,7 @@ class Parser {
   }
 
   read(file: SourceFile): void {
-    const texts = file.text.split('\n')
+    const texts = file.text.split('\n').map(withInlineStatements)
     const at = (line: number) => ({ file: file.path, line })
     if (file.text.startsWith('\uFEFF'))
       this.refuse({ at: at(1) }, 'The file starts with a byte order mark', '# Save the file as UTF-8 without it.')
@@ -60,9 +67,22 @@ class Parser {
   private readLine(text: string, line: Line): void {
     const keyword = line.words[0] ?? ''
     const statement = templateStatement(text.split(' #', 1)[0] ?? '')
+    const branches = statement !== undefined && this.branches.read(text)
+    checkNesting(this.branches.depth)
     if (statement === 'loop' && typeof this.current === 'object') this.current.repeats = true
-    if (statement === 'other') this.doubt(line, 'a template decides this line')
+    // A line with nothing but a statement decides the lines after it.
+    if (statement === 'other' && !(branches && /^\s*(\{%|\{\{|<%|%\{)[^{<]*[}>]\s*$/.test(text)))
+      this.doubt(line, 'a template decides this line')
     if (statement || line.words.length === 0) return
+    if (
+      this.branches.current !== this.opening &&
+      typeof this.current === 'object' &&
+      !proxySections.has(keyword) &&
+      !otherSections.has(keyword)
+    ) {
+      if (keyword === 'server') this.current.repeats = true
+      else if (!isUnimportant.test(line.words.join(' '))) this.doubt(line, 'a template decides this line')
+    }
     if (/^\.[a-z]/.test(keyword)) {
       if (!this.conditions.read(line.words, line.at.line, this.environment))
         this.refuse(line, `${keyword} has no .if`, '# Remove the line.')
@@ -77,6 +97,7 @@ class Parser {
 
   private open(line: Line): void {
     const [kind = '', name = '', ...rest] = line.words
+    this.opening = this.branches.current
     if (kind === 'global' || kind === 'defaults') this.config.isFragment = false
     if (!proxySections.has(kind)) {
       this.current = kind === 'global' ? kind : 'other'
@@ -85,12 +106,22 @@ class Parser {
     const from = name === 'from' ? rest[0] : rest[0] === 'from' && rest[1]
     const inherited = kind === 'defaults' ? undefined : this.defaults
     const defaults = from ? this.namedDefaults.get(from) : inherited
-    const section: Section = { kind, name, at: line.at, lines: [], defaults, uncertain: false, repeats: false }
+    const section: Section = {
+      kind,
+      name,
+      at: line.at,
+      lines: [],
+      defaults,
+      uncertain: false,
+      repeats: false,
+      isOptional: this.opening > 0,
+    }
     checkNesting(ancestry(section).length)
     this.current = section
     if (from && !defaults) this.doubt(line, `the defaults ${from} are not in this file`)
     if (this.conditions.active === 'unknown') this.doubt(line, 'a condition depends on the build or environment of haproxy')
     if (kind === 'defaults') {
+      if (section.isOptional) this.doubt(line, 'a template decides this line')
       this.defaults = section
       this.namedDefaults.set(name, section)
       return
@@ -171,7 +202,7 @@ const parse = (file: SourceFile, siblings: Siblings): HaproxyConfig | undefined 
   const refusals = [...config.refusals, ...checkSections(config, isElsewhere)].filter(({ at }) => at.file === file.path)
   if (refusals.length > mostRefusals) siblings.skip(file, undefined, `only the first ${mostRefusals} mistakes of syntax are reported`)
   const sections = config.sections.filter((section) => section.at.file === file.path || !isBackend(section))
-  return { ...config, sections, refusals: refusals.slice(0, mostRefusals) }
+  return { ...config, apiNames: siblings.apiBackends, sections, refusals: refusals.slice(0, mostRefusals) }
 }
 
 export const haproxyReader: Reader<HaproxyConfig> = { name: 'haproxy', recognises, parse }

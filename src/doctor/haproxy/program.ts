@@ -1,9 +1,12 @@
 import type { Program } from '../program.js'
+import { noApi } from '../proxy/recognise-api.js'
 import { serverListRules } from '../proxy/server-list.js'
+import { apiBackendsOf } from './api-backends.js'
 import { haproxyReader } from './parse.js'
 import { certainBackends } from './rules/backend-rule.js'
 import { failoverRules } from './rules/failover.js'
 import { readinessRules } from './rules/readiness.js'
+import { statisticsRules } from './rules/statistics.js'
 import { syntaxRules } from './rules/syntax.js'
 import { trafficRules } from './rules/traffic.js'
 
@@ -14,10 +17,19 @@ export const haproxy: Program = {
     ...readinessRules,
     ...failoverRules,
     ...trafficRules,
+    ...statisticsRules,
     ...serverListRules({
       program: 'haproxy',
       proxies: (site) => certainBackends(site).map(({ file, backend }) => ({ file, proxy: backend.summary })),
-      serverLine: (name, endpoint) => `server ${name} ${endpoint} check`,
+      serverLine: (name, endpoint, { options = '' }) => `server ${name} ${endpoint}${options}`,
     }),
   ],
+  *gaps(site) {
+    for (const { file, config } of site.read(haproxyReader)) {
+      const backends = apiBackendsOf(config)
+      const hidden = backends.find(({ isCertain }) => !isCertain)
+      if (hidden) yield { file, reason: `a template or a condition hides settings of ${hidden.section.name}, so they were not judged` }
+      else if (backends.length === 0) yield { file, reason: noApi }
+    }
+  },
 }

@@ -58,11 +58,30 @@ const servesApi = (site: Site, { file, config, instance, proxies }: Omit<Balance
   return !isRouter && !forwardsOthers && !otherServices.test(file.text.replace(/^\s*(notification_email|smtp_).*$/gm, ''))
 }
 
-/** Two files of one host are versions of each other. Without hosts, files of one folder are peers unless one is a copy or an example. */
+const haveOtherSettings = ({ instance: a }: Balancer, { instance: b }: Balancer): boolean =>
+  a.priority !== b.priority || a.source !== b.source
+const folderOf = ({ file }: Balancer): string => posix.dirname(file.origin?.path ?? file.path)
+
+/**
+ * Two files of one host are versions of each other, unless they differ as two balancers do and the host is only a folder. Without hosts, files
+ * of one folder are peers unless one is a copy or an example.
+ */
 export const onTwoMachines = (a: Balancer, b: Balancer): boolean => {
   if (a.file === b.file) return a.config !== b.config
-  if (a.file.host !== undefined || b.file.host !== undefined) return a.file.host !== b.file.host
-  return ![a, b].some(({ file }) => isLeftover(file.path))
+  if (a.file.host !== b.file.host) return true
+  if ([a, b].some(({ file }) => isLeftover(file.path))) return false
+  return a.file.host === undefined || (!a.live && folderOf(a) === folderOf(b) && haveOtherSettings(a, b))
+}
+
+/** Undefined if something shows that two instances with one address belong to one cluster: their place, their names, or their settings. */
+export const doubtAboutPair = (a: Balancer, b: Balancer): string | undefined => {
+  const [one, other] = [a, b].map(({ file }) =>
+    (file.origin?.path ?? file.path).replace(/master|backup|slave|primary|secondary|standby|(?<![\d.])\d+(?![\d.]?\d)/gi, ''),
+  )
+  const isNamedAlike = one === other && a.file.origin?.path !== (b.file.origin?.path ?? '')
+  const isNear = folderOf(a) === folderOf(b) || posix.dirname(folderOf(a)) === posix.dirname(folderOf(b))
+  if (a.file === b.file || a.live || isNamedAlike || (isNear && haveOtherSettings(a, b))) return undefined
+  return 'Nothing shows that the two files belong to one cluster.'
 }
 
 /** Comparisons take quadratic time. */
@@ -84,7 +103,8 @@ export const balancersOf = (site: Site): Balancer[] => {
     .slice(0, mostInstances)
     .map((found): Balancer => {
       const { file, config } = found
-      const isBeside = (proxy: ApiProxy): boolean => parsed.length === 1 || posix.dirname(proxy.at.file) === posix.dirname(file.path)
+      const isBeside = ({ at }: ApiProxy): boolean =>
+        parsed.length === 1 || posix.dirname(at.file) === posix.dirname(file.path) || at.file.startsWith(`${file.origin?.path}/`)
       const balancer = {
         ...found,
         name: config.machine ?? file.host ?? 'this balancer',
@@ -109,7 +129,8 @@ export const apiBalancersOf = (site: Site): Balancer[] => balancersOf(site).filt
 export const isDown = ({ isKnownAsApi }: Balancer): string => (isKnownAsApi ? 'the API is down' : 'nothing answers there')
 
 /** For sentences about another machine. */
-export const otherName = ({ config, file }: Balancer): string => config.machine ?? file.host ?? file.path
+export const otherName = ({ config, file }: Balancer): string =>
+  config.machine ?? (file.origin ? `line ${file.origin.line} of ${file.path}` : (file.host ?? file.path))
 
 /** The standby with the highest priority takes over. If no peer is known, its priority is assumed to be near this one. */
 export const takeoverTimesOf = ({ instance, peers }: Balancer, advertMs = instance.advertMs): VrrpTimes => {

@@ -4,10 +4,11 @@ import { type AnonymousRefusal, anonymousRefusalOf, confirmReadyz } from '../kub
 import type { Rule, Site } from '../program.js'
 import { at, nameOfKubernetes } from './balancers.js'
 import { allOf, type Block, lastOf, numberOf } from './blocks.js'
+import { editsAt } from './edits.js'
 import { keepalivedReader } from './reader.js'
 
 /** The `virtual_server` blocks for the API. */
-const servicesOf = (site: Site): { service: Block; servers: Block[]; partial: boolean; isTemplate: boolean }[] =>
+export const servicesOf = (site: Site): { service: Block; servers: Block[]; partial: boolean; isTemplate: boolean }[] =>
   site.read(keepalivedReader).flatMap(({ file, config }) =>
     allOf(config[0]?.top ?? [], 'virtual_server')
       .map((service) => ({
@@ -25,18 +26,19 @@ const servicesOf = (site: Site): { service: Block; servers: Block[]; partial: bo
 
 const checkOf = ({ children }: Block): Block | undefined => children.find(({ words }) => /_(CHECK|GET)$/.test(words[0] ?? ''))
 
-const quickRetry = ['connect_timeout 2', 'retry 1', 'delay_before_retry 1']
+const quickRetry = { connect_timeout: 2, retry: 1, delay_before_retry: 1 }
 
 const readinessCheck = (refusal: AnonymousRefusal | undefined): string[] => [
   refusal
     ? `# ${refusal.reason}. First confirm that \`keepalived --version\` is 2.2 or later: if it ignores the second status, these lines stop the API. They notice a server that hangs. To notice the loss of etcd too, afterwards allow anonymous requests for /readyz in the AuthenticationConfiguration of the API servers.`
     : confirmReadyz('keepalived/no-readiness'),
+  '# In each real_server, instead of its check:',
   'SSL_GET {',
   '  url {',
   '    path /readyz',
   `    status_code ${refusal ? '200 401' : '200'}`,
   '  }',
-  ...quickRetry.map((line) => `  ${line}`),
+  ...Object.entries(quickRetry).map(([keyword, value]) => `  ${keyword} ${value}`),
   '}',
 ]
 
@@ -111,15 +113,40 @@ const slowServerCheck: Rule = {
       const attempts = (retries + 1) * value('connect_timeout', 5) + retries * value('delay_before_retry', isTcp ? 1 : 3)
       const outage = span(attempts * 1000, (attempts + value('delay_loop', 60)) * 1000, `${retries + 1} checks without an answer`)
       if (!(outage.highMs >= seriousOutageMs)) continue
+      const home = at(lastOf(service.children, 'delay_loop') ?? service)
+      const edits = editsAt(home)
       yield {
-        ...at(lastOf(service.children, 'delay_loop') ?? service),
+        ...home,
         message: `An API server is checked every ${value('delay_loop', 60)} s, and ${retries + 1} attempts must fail.`,
         consequence: `If a control plane fails, its share of the new connections fails for ${spanText(outage)}.`,
         outages: [{ fault: 'control-plane-power', span: outage }],
-        correction: ['delay_loop 2', '# In the check of each real_server:', ...quickRetry],
+        correction: [
+          ...edits.set(service, { delay_loop: 2 }),
+          ...servers.flatMap((one) => checkOf(one) ?? []).flatMap((own) => edits.set(own, quickRetry)),
+        ],
       }
     }
   },
 }
 
-export const ipvsRules: readonly Rule[] = [oneServer, noReadiness, slowServerCheck]
+const persistence: Rule = {
+  id: 'keepalived/persistence',
+  title: 'A virtual server keeps clients on a failed API server',
+  explanation:
+    'With persistence, IPVS sends every connection of a client to the same server, so its retries fail too, until the check removes that ' +
+    'server. With inhibit_on_failure, they go on failing afterwards. API servers keep no sessions, so they need no persistence.',
+  *check(site) {
+    for (const { service, servers, isTemplate } of servicesOf(site)) {
+      const line = lastOf(service.children, 'persistence_timeout')
+      if (!line || line.words[1] === '0' || (servers.length < 2 && !isTemplate)) continue
+      yield {
+        ...at(line),
+        message: 'All connections of a client go to the same API server.',
+        consequence: 'If that server fails or hangs, each retry of its clients goes there again, although others could answer.',
+        correction: allOf(service.children, 'persistence_timeout').flatMap(editsAt(at(line)).remove),
+      }
+    }
+  },
+}
+
+export const ipvsRules: readonly Rule[] = [oneServer, noReadiness, slowServerCheck, persistence]

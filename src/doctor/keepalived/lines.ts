@@ -25,7 +25,7 @@ export const placeholder = '$?'
 const longestLine = 1024
 
 /** `#` and `!` begin a comment anywhere outside double quotes, also within a word. */
-const withoutComment = (text: string): string => {
+export const withoutComment = (text: string): string => {
   let quoted = false
   for (let i = 0; i < text.length; i++) {
     if (text[i] === '\\') i++

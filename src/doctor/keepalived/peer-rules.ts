@@ -1,7 +1,8 @@
 import type { Mistake } from '../finding.js'
 import type { Rule } from '../program.js'
-import { at, type Balancer, balancersOf, lineOf, otherName } from './balancers.js'
+import { at, type Balancer, balancersOf, doubtAboutPair, lineOf, otherName } from './balancers.js'
 import { entriesOf, lastOf } from './blocks.js'
+import { editsAt } from './edits.js'
 import { isAddress } from './instance.js'
 
 type Difference = Pick<Mistake, 'host' | 'at' | 'message' | 'correction'>
@@ -22,17 +23,21 @@ const hasPlainAddresses = ({ instance }: Balancer): boolean => instance.addresse
 /** Why `one` rejects the adverts of `other`. */
 function* differences(one: Balancer, other: Balancer): Iterable<Difference> {
   const [a, b, name] = [one.instance, other.instance, otherName(other)]
+  const set = (keyword: string, value: number): string[] => [
+    `# First compare \`grep -r ${keyword} /etc/keepalived\` on all balancers of this address, and give all of them one value.`,
+    ...editsAt(lineOf(one, keyword)).set(a.block, { [keyword]: value }),
+  ]
   if (a.routerId !== undefined && b.routerId !== undefined && a.routerId !== b.routerId)
     yield {
       ...lineOf(one, 'virtual_router_id'),
       message: `The router ID is ${a.routerId} here and ${b.routerId} on ${name}.`,
-      correction: [`virtual_router_id ${b.routerId}`],
+      correction: set('virtual_router_id', b.routerId),
     }
   if (a.version !== b.version)
     yield {
       ...lineOf(one, 'version'),
       message: `The VRRP version is ${a.version} here and ${b.version} on ${name}.`,
-      correction: [`version ${b.version}`],
+      correction: set('version', b.version),
     }
   else if (a.authentication !== undefined && b.authentication !== undefined && a.authentication !== b.authentication)
     yield {
@@ -45,13 +50,18 @@ function* differences(one: Balancer, other: Balancer): Iterable<Difference> {
     yield {
       ...lineOf(one, 'advert_int'),
       message: `Adverts are ${a.advertMs / 1000} s apart here and ${b.advertMs / 1000} s on ${name}; VRRP version 2 rejects that.`,
-      correction: ['# On both:', `advert_int ${Math.min(a.advertMs, b.advertMs) / 1000}`],
+      correction: set('advert_int', b.advertMs / 1000),
     }
   if (hasPlainAddresses(one) && hasPlainAddresses(other) && addressesOf(one) !== addressesOf(other))
     yield {
       ...lineOf(one, 'virtual_ipaddress'),
       message: `The addresses are ${addressesOf(one)} here and ${addressesOf(other)} on ${name}.`,
-      correction: ['virtual_ipaddress {', ...b.addressLines.map(({ words }) => `  ${words.join(' ')}`), '}'],
+      correction: [
+        '# First find out with `ss -tn` on both which addresses clients use, and give both the same list:',
+        'virtual_ipaddress {',
+        ...b.addressLines.map(({ words }) => `  ${words.join(' ')}`),
+        '}',
+      ],
     }
 }
 
@@ -74,7 +84,7 @@ const peerMismatch: Rule = {
     for (const [i, one] of all.entries()) {
       const first = [...one.peers, ...mistypedPeers(one, all)].find((other) => all.indexOf(other) < i)
       if (!first || one.config.partial || first.config.partial) continue
-      for (const difference of differences(one, first)) yield { ...difference, ...twoHolders }
+      for (const difference of differences(one, first)) yield { ...difference, ...twoHolders, doubt: doubtAboutPair(one, first) }
     }
   },
 }
@@ -92,6 +102,7 @@ const unicastPeers: Rule = {
       const place = lineOf(one, 'unicast_peer')
       const known = one.peers.filter((peer) => ownAddresses(peer).length > 0 && ownAddresses(peer).every(isAddress))
       const correction = [
+        '# First read the address of each other balancer with `ip -brief address` there, and list all of them:',
         'unicast_peer {',
         ...(known.length > 0
           ? known.map((peer) => `  ${peer.live?.address ?? peer.instance.source}`)
@@ -109,6 +120,7 @@ const unicastPeers: Rule = {
           ...lineOf(one, 'unicast_src_ip'),
           message: `${otherName(twin)} also has the source address ${source}.`,
           ...twoHolders,
+          doubt: doubtAboutPair(one, twin),
           correction: ['# Name the address of this machine in unicast_src_ip, and those of the others in unicast_peer.'],
         }
       else if (listed.length > 0 && listed.every((address) => ownAddresses(one).includes(address)))
@@ -119,9 +131,21 @@ const unicastPeers: Rule = {
           correction,
         }
       else if (listed.length > 0 && missing && !twin)
-        yield { ...place, message: `The unicast peers do not include ${otherName(missing)}.`, ...twoHolders, correction }
+        yield {
+          ...place,
+          message: `The unicast peers do not include ${otherName(missing)}.`,
+          ...twoHolders,
+          correction,
+          doubt: doubtAboutPair(one, missing),
+        }
       else if (listed.length === 0 && unicast)
-        yield { ...place, message: `This instance uses multicast, but ${otherName(unicast)} uses unicast.`, ...twoHolders, correction }
+        yield {
+          ...place,
+          message: `This instance uses multicast, but ${otherName(unicast)} uses unicast.`,
+          ...twoHolders,
+          correction,
+          doubt: doubtAboutPair(one, unicast),
+        }
     }
   },
 }

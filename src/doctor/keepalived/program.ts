@@ -1,6 +1,8 @@
 import type { Program } from '../program.js'
-import { ipvsRules } from './ipvs-rules.js'
+import { balancersOf } from './balancers.js'
+import { ipvsRules, servicesOf } from './ipvs-rules.js'
 import { peerRules } from './peer-rules.js'
+import { preemptionRules } from './preemption-rules.js'
 import { proxyRules } from './proxy-rules.js'
 import { keepalivedReader } from './reader.js'
 import { startRules } from './start-rules.js'
@@ -10,5 +12,16 @@ import { weightRules } from './weight-rules.js'
 
 export const keepalived: Program = {
   ...keepalivedReader,
-  rules: [...startRules, ...trackingRules, ...weightRules, ...timingRules, ...peerRules, ...proxyRules, ...ipvsRules],
+  rules: [...startRules, ...trackingRules, ...weightRules, ...timingRules, ...preemptionRules, ...peerRules, ...proxyRules, ...ipvsRules],
+  *gaps(site) {
+    const serving = new Set([
+      ...balancersOf(site).flatMap(({ servesApi, file }) => (servesApi ? file : [])),
+      ...servicesOf(site).map(({ service }) => service.file),
+    ])
+    for (const { file, config } of site.read(keepalivedReader)) {
+      if (config.some(({ partial }) => partial)) yield { file, reason: 'a template or a missing file hides a part of it' }
+      else if (!serving.has(file))
+        yield { file, reason: 'no address was recognised as that of the Kubernetes API, so its checks were not judged' }
+    }
+  },
 }

@@ -1,15 +1,20 @@
 import { parseAddress } from '../../base/ipv4.js'
 import type { SurveyedHost } from '../../model/survey.js'
+import { editsOf, firstConfirm } from '../correction.js'
 import { isLoopback } from '../formats/url.js'
 import type { Rule, Site } from '../program.js'
 import type { ApiProxy, ProxyListener } from '../proxy/summary.js'
 import { apiBalancersOf, at, type Balancer, balancersOf, proxiesOn } from './balancers.js'
 import { lastOf } from './blocks.js'
 
-const listenLine = ({ program }: ApiProxy, { port }: ProxyListener, address: string): string =>
+/** Lets a proxy listen on the virtual IP too, also while another machine has it. */
+const listenThere = ({ program }: ApiProxy, listener: ProxyListener, address: string, verb: 'addAfter' | 'replace'): string[] =>
   program === 'haproxy'
-    ? `bind ${address}:${port}${address === '*' ? '' : ' transparent'}`
-    : `listen ${address === '*' ? '' : `${address}:`}${port};`
+    ? editsOf(listener)[verb](listener, `bind ${address}:${listener.port}${listener.options ?? ''} transparent`)
+    : [
+        firstConfirm('sysctl -n net.ipv4.ip_nonlocal_bind', 'prints 1 on every balancer', 'nginx does not start on a standby'),
+        ...editsOf(listener)[verb](listener, `listen ${address}:${listener.port}${listener.options ?? ''};`),
+      ]
 
 const network = (address: string): string => address.replace(/\d+$/, '')
 const isPlain = ({ address = '' }: ProxyListener): boolean => parseAddress(address) !== undefined
@@ -48,7 +53,7 @@ const notListening: Rule = {
         message: `${first.proxy.program} listens on ${address}, but the virtual IP is ${virtualIp}.`,
         consequence: `While ${name} holds the virtual IP, connections to the API are refused.`,
         harm: 'cuts-normal-use',
-        correction: [listenLine(first.proxy, first.listener, virtualIp)],
+        correction: listenThere(first.proxy, first.listener, virtualIp, 'addAfter'),
       }
     }
   },
@@ -93,7 +98,7 @@ const nonlocalBind: Rule = {
             correction:
               isVirtual && proxy.program === 'nginx'
                 ? ['# In /etc/sysctl.d/90-virtual-ip.conf:', 'net.ipv4.ip_nonlocal_bind = 1']
-                : [listenLine(proxy, listener, virtualIps[0] ?? '*')],
+                : listenThere(proxy, listener, isVirtual ? address : (virtualIps[0] ?? 'ADDRESS'), 'replace'),
           }
         }
     }
@@ -121,6 +126,10 @@ const loop: Rule = {
   },
 }
 
+/** A file that doctor cannot read as such may still move the address. */
+const virtualIpElsewhere = ({ survey }: Site): boolean =>
+  survey.hosts.some(({ live, files }) => !live && files.some(({ text }) => /keepalived|kube-vip|IPaddr2/.test(text)))
+
 const oneBalancer: Rule = {
   id: 'keepalived/one-balancer',
   title: 'There is only one load balancer',
@@ -141,7 +150,7 @@ const oneBalancer: Rule = {
           consequence: `Unless another balancer exists, the API is down for as long as ${name} is.`,
           correction: ['# Give doctor the other balancers too, or add one with the same instance and a lower priority.'],
         }
-    if (balancersOf(site).length > 0) return
+    if (balancersOf(site).length > 0 || virtualIpElsewhere(site)) return
     const serves = ({ listeners }: ApiProxy): boolean => listeners.some(({ address }) => address !== undefined && !isLoopback(address))
     const [only, ...others] = hosts.flatMap((host) =>
       proxiesOn(site, host.name)

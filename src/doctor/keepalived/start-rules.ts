@@ -3,6 +3,7 @@ import type { Mistake } from '../finding.js'
 import type { Rule } from '../program.js'
 import { apiBalancersOf, at, type Balancer, balancersOf, lineOf } from './balancers.js'
 import { allOf, type Block, beginsTopLevelBlock, entriesOf, lastOf } from './blocks.js'
+import { editsAt } from './edits.js'
 import { addressIn, isAddress, isPlaceholder } from './instance.js'
 import { keepalivedReader } from './reader.js'
 
@@ -33,7 +34,11 @@ function* flawsOf(balancer: Balancer): Iterable<Flaw> {
       correction: ['interface eth0 # the one in the network of the virtual IP'],
     }
   if (device?.words[1]?.endsWith(';'))
-    yield { ...at(device), message: 'The semicolon becomes a part of the name of the interface.', correction: [withoutSemicolon(device)] }
+    yield {
+      ...at(device),
+      message: 'The semicolon becomes a part of the name of the interface.',
+      correction: editsAt(at(device)).replace(device, withoutSemicolon(device)),
+    }
   const [first] = instance.addressLines
   // Templates of installation scripts have words such as 10.0.0.x, so only digits count as a failed address.
   if (first && instance.addressLines.every((line) => /^\d+(\.\d+){2,}[;,]?$/.test(addressIn(line)) && !isAddress(addressIn(line))))
@@ -124,7 +129,7 @@ const dropsTraffic: Rule = {
         message: `With ${cause.words[0]}, keepalived adds a firewall rule that drops packets for the virtual IP.`,
         consequence: `While ${balancer.name} holds the virtual IP, no client reaches it.`,
         harm: 'cuts-normal-use',
-        correction: [`# Remove ${cause.words[0]}.`],
+        correction: editsAt(at(cause)).remove(cause),
       }
     }
   },

@@ -1,11 +1,14 @@
 import { inTurn, type Span } from '../../model/span.js'
 import { failedChecksMs, missedAdvertsMs, releasedMs } from '../../virtual-ip/keepalived/outages.js'
+import { firstConfirm } from '../correction.js'
 import { seriousOutageMs, spanText } from '../finding.js'
 import type { Rule } from '../program.js'
 import { apiBalancersOf, at, type Balancer, isDown, lineOf, takeoverTimesOf } from './balancers.js'
 import { lastOf } from './blocks.js'
+import { beforeRelyingOn, withoutWeights } from './check-corrections.js'
 import type { Definition } from './checks.js'
-import { beforeRelyingOn, checksOf } from './tracking-rules.js'
+import { editsAt } from './edits.js'
+import { checksOf } from './tracking-rules.js'
 
 /** Detection and takeover. A stopped proxy fails each check at once, a hanging one at its time limit. */
 export const outageOf = (balancer: Balancer, check: Definition, proxy: 'stopped' | 'hanging', advertMs?: number): Span => {
@@ -40,17 +43,16 @@ const slowDetection: Rule = {
       const { stopped, hanging } = outagesWith()
       const once = balancer.instance.checks.length === 0 ? 'Once keepalived uses the check: if' : 'If'
       const { children } = check.block
+      const home = at((check.fall * 1000 > check.intervalMs ? lastOf(children, 'fall') : lastOf(children, 'interval')) ?? check.block)
       yield {
-        ...at((check.fall * 1000 > check.intervalMs ? lastOf(children, 'fall') : lastOf(children, 'interval')) ?? check.block),
+        ...home,
         message: `The check ${check.name} runs every ${check.intervalMs / 1000} s and must fail ${check.fall === 1 ? 'once' : `${check.fall} times`}.`,
         consequence: `${once} the proxy on ${balancer.name} stops while it holds the virtual IP, ${isDown(balancer)} for ${spanText(stopped)}${hanging ? `; if it hangs, for ${spanText(hanging)}` : ''}.`,
         outages: [{ fault: 'proxy-stop', span: stopped }, ...(hanging ? [{ fault: 'proxy-freeze', span: hanging }] : [])],
         correction: [
-          ...(check.weight === 0 ? [] : beforeRelyingOn(site, balancer, check)),
-          'interval 2',
-          'timeout 1',
-          'fall 2',
-          'weight 0',
+          ...beforeRelyingOn(site, balancer, home, check),
+          ...editsAt(home).set(check.block, { interval: 2, timeout: 1, fall: 2 }),
+          ...withoutWeights(balancer, home),
         ],
       }
     }
@@ -65,14 +67,19 @@ const slowAdvert: Rule = {
     for (const balancer of apiBalancersOf(site)) {
       if (balancer.instance.advertMs <= 1000) continue
       const span = missedAdvertsMs(takeoverTimesOf(balancer))
+      const home = lineOf(balancer, 'advert_int')
       yield {
-        ...lineOf(balancer, 'advert_int'),
+        ...home,
         message: `Adverts are ${balancer.instance.advertMs / 1000} s apart, and a standby waits for three of them.`,
         consequence: `If ${balancer.name} fails while it holds the virtual IP, ${isDown(balancer)} for ${spanText(span)}.`,
         outages: ['holder-power', 'holder-freeze', 'holder-isolated'].map((fault) => ({ fault, span })),
         correction: [
-          '# On all balancers at the same time: with VRRP version 2, they reject adverts with another interval.',
-          'advert_int 1',
+          firstConfirm(
+            'grep -r advert_int /etc/keepalived',
+            'shows the new value on all balancers, and only then reload them together',
+            'they reject the adverts of each other, and both hold the virtual IP',
+          ),
+          ...editsAt(home).set(balancer.instance.block, { advert_int: 1 }),
         ],
       }
     }

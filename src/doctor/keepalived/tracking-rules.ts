@@ -1,57 +1,10 @@
 import type { Mistake } from '../finding.js'
-import { anonymousRefusalOf } from '../kubernetes/anonymous.js'
-import type { Rule, Site } from '../program.js'
+import type { Rule } from '../program.js'
 import { apiBalancersOf, at, type Balancer, isDown, lineOf, nameOfKubernetes } from './balancers.js'
 import { allOf, lastOf } from './blocks.js'
-import { anonymousPathsOf } from './check-script.js'
+import { addRequest, beforeRelyingOn, replaceByRequest, track, withoutWeights } from './check-corrections.js'
 import type { Definition, Tracked } from './checks.js'
-
-const proxyPort = ({ proxies }: Balancer): number =>
-  proxies.flatMap(({ listeners }) => listeners.flatMap(({ port }) => port ?? []))[0] ?? 6443
-
-/** A check that notices a stopped and a hanging proxy in a few seconds. Any response counts, so it needs no credentials. */
-const requestCheck = (balancer: Balancer, name: string): string[] => {
-  const proxy = balancer.proxies[0]
-  const monitor = proxy?.monitor
-  const local = (address = '*'): string => (address === '*' ? '127.0.0.1' : address)
-  const listener = proxy?.listeners[0]?.address
-  const url = monitor
-    ? `http://${local(monitor.address)}:${monitor.port}${monitor.path}`
-    : `https://${local(balancer.instance.addresses.includes(listener ?? '') ? '*' : listener)}:${proxyPort(balancer)}/livez`
-  return [
-    ...(monitor ? [] : ['# The proxy must listen on this address and port, also on a standby.']),
-    `vrrp_script ${name} {`,
-    `  script "/usr/bin/curl -sk -o /dev/null --max-time 1.5 ${url}"`,
-    '  interval 2',
-    '  fall 2',
-    '  rise 2',
-    '}',
-  ]
-}
-
-/**
- * Begins a correction that lets a check release the address. A script that always fails does no harm while it is ignored or has a weight,
- * and afterwards takes the address from all balancers.
- */
-export const beforeRelyingOn = (site: Site, balancer: Balancer, check: Definition | undefined): string[] => {
-  const paths = anonymousPathsOf(check?.text ?? '')
-  if (!check || (paths.length === 0 && check.kind !== 'unknown')) return []
-  const servers = balancer.proxies.flatMap((proxy) => proxy.servers)
-  const target = {
-    names: [balancer.file.text, ...balancer.proxies.map(({ backend }) => backend), ...servers.map(({ name }) => name)],
-    addresses: servers.length > 0 ? servers.map(({ address }) => address) : ['localhost'],
-  }
-  const [refusal] = paths.flatMap((path) => anonymousRefusalOf(site, target, path) ?? [])
-  return refusal
-    ? [
-        `# ${refusal.reason}, and ${check.name} fails with status 401. First replace it on every balancer, or none of them keeps the virtual IP:`,
-        ...requestCheck(balancer, check.name),
-        '# Then:',
-      ]
-    : [
-        `# First confirm that the script of ${check.name} succeeds on every balancer. If it fails, as with status 401 for an anonymous request, this change removes the virtual IP.`,
-      ]
-}
+import { editsAt } from './edits.js'
 
 export const staysAfterStop = (balancer: Balancer): Pick<Mistake, 'consequence' | 'outages'> => ({
   consequence: `If the proxy on ${balancer.name} stops while it holds the virtual IP, the address stays, and ${isDown(balancer)} until somebody logs in.`,
@@ -75,19 +28,24 @@ const noTracking: Rule = {
       const usesIpvs = forwardsItself(balancer) && balancer.proxies.length === 0
       if (!isBlind(balancer) || instance.tracked.length > 0 || instance.addressLines.length === 0 || usesIpvs) continue
       const unused = [...config.definitions.values()].find(({ block }) => block.words[0] === 'vrrp_script')
+      const home = at(instance.block)
+      const isUsable = unused && config.top.indexOf(unused.block) < config.top.indexOf(instance.block)
       yield {
-        ...at(instance.block),
+        ...home,
         message: `The instance ${instance.name} tracks no check${unused ? `, although the script ${unused.name} is defined` : ''}.`,
         ...staysAfterStop(balancer),
         // An address that only has to survive the loss of its machine needs no check.
         ...(unused || balancer.isKnownAsApi || nameOfKubernetes.test(balancer.file.path) ? {} : { outages: [] }),
-        correction: [
-          ...(unused ? beforeRelyingOn(site, balancer, unused) : ['# Before the instance:', ...requestCheck(balancer, 'proxy')]),
-          '# In the instance:',
-          'track_script {',
-          `  ${unused?.name ?? 'proxy'}`,
-          '}',
-        ],
+        correction: isUsable
+          ? [
+              ...(unused.kind === 'process' ? replaceByRequest(balancer, home, unused) : beforeRelyingOn(site, balancer, home, unused)),
+              ...editsAt(home).set(unused.block, {
+                ...(unused.kind !== 'process' && { interval: 2, fall: 2 }),
+                ...(unused.weight !== 0 && { weight: 0 }),
+              }),
+              ...track(balancer, home, unused.name),
+            ]
+          : addRequest(balancer, home),
       }
     }
   },
@@ -109,15 +67,15 @@ const ownerPriority: Rule = {
     for (const balancer of apiBalancersOf(site)) {
       const dropped = balancer.instance.tracked.find(({ ignored }) => ignored === 'owner')?.check
       if (!dropped) continue
+      const home = lineOf(balancer, 'priority')
       yield {
-        ...lineOf(balancer, 'priority'),
+        ...home,
         message: `With priority 255, keepalived ignores the check ${dropped.name}, because it has a weight.`,
         ...withoutCheck(balancer),
         correction: [
-          ...beforeRelyingOn(site, balancer, dropped),
-          'priority 254',
-          `# In ${dropped.name}, so that a failure releases the address whatever the other priorities are:`,
-          'weight 0',
+          ...beforeRelyingOn(site, balancer, home, dropped),
+          ...editsAt(home).set(balancer.instance.block, { priority: 254 }),
+          ...withoutWeights(balancer, home),
         ],
       }
     }
@@ -125,14 +83,18 @@ const ownerPriority: Rule = {
 }
 
 const whyIgnored = ({ config }: Balancer, { entry, ignored }: Tracked): Pick<Mistake, 'message' | 'correction'> | undefined => {
-  const name = entry.words[0] ?? ''
+  const [name = ''] = entry.words
+  const edits = editsAt(at(entry))
   if (ignored === 'defined-later')
     return {
       message: `The check ${name} is defined after the instance, so keepalived ignores it.`,
       correction: [`# Move the block of ${name} before the instance.`],
     }
   if (ignored === 'sync-group')
-    return { message: `In a sync group, keepalived ignores the check ${name}, because it has a weight.`, correction: [`${name} weight 0`] }
+    return {
+      message: `In a sync group, keepalived ignores the check ${name}, because it has a weight.`,
+      correction: edits.replace(entry, `${name} weight 0`),
+    }
   const defined = [...config.definitions.values()].map((one) => one.name)
   if (
     ignored !== 'not-defined' ||
@@ -143,7 +105,7 @@ const whyIgnored = ({ config }: Balancer, { entry, ignored }: Tracked): Pick<Mis
     return undefined
   return {
     message: `No check has the name ${name}, so keepalived ignores this line.`,
-    correction: defined.length > 0 ? defined.slice(0, 1) : [`# Define vrrp_script ${name} before the instance.`],
+    correction: defined[0] ? edits.replace(entry, defined[0]) : [`# Define vrrp_script ${name} before the instance.`],
   }
 }
 
@@ -157,7 +119,7 @@ const ignoredCheck: Rule = {
     for (const balancer of apiBalancersOf(site))
       for (const tracked of balancer.instance.tracked) {
         const why = whyIgnored(balancer, tracked)
-        const first = beforeRelyingOn(site, balancer, tracked.check ?? [...balancer.config.definitions.values()][0])
+        const first = beforeRelyingOn(site, balancer, at(tracked.entry), tracked.check ?? [...balancer.config.definitions.values()][0])
         if (why) yield { ...at(tracked.entry), ...why, correction: [...first, ...why.correction], ...withoutCheck(balancer) }
         const program = tracked.check?.program ?? ''
         const found = balancer.live?.scripts[program]
@@ -190,16 +152,13 @@ const processCheck: Rule = {
       const [first] = checks
       if (!first || checks.some(({ kind }) => kind !== 'process') || balancer.instance.tracksMore) continue
       if (balancer.config.partial && checks.length < balancer.instance.tracked.length) continue
-      const isScript = first.block.words[0] === 'vrrp_script'
+      const home = at(lastOf(first.block.children, 'script') ?? first.block)
       yield {
-        ...at(lastOf(first.block.children, 'script') ?? first.block),
+        ...home,
         message: `The check ${first.name} sends no request, so it succeeds while the proxy hangs.`,
         consequence: `If the proxy on ${balancer.name} hangs while it holds the virtual IP, ${isDown(balancer)} until somebody logs in.`,
         outages: balancer.isKnownAsApi ? [{ fault: 'proxy-freeze', span: 'until repaired' }] : [],
-        correction: [
-          ...requestCheck(balancer, first.name),
-          ...(isScript ? [] : ['# In the instance:', 'track_script {', `  ${first.name}`, '}']),
-        ],
+        correction: first.block.words[0] === 'vrrp_script' ? replaceByRequest(balancer, home, first) : addRequest(balancer, home),
       }
     }
   },

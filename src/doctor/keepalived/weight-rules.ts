@@ -1,8 +1,9 @@
 import type { Rule, Site } from '../program.js'
-import { apiBalancersOf, at, type Balancer, otherName } from './balancers.js'
+import { apiBalancersOf, at, type Balancer, doubtAboutPair, otherName } from './balancers.js'
 import { lastOf } from './blocks.js'
+import { beforeRelyingOn, withoutWeights } from './check-corrections.js'
 import { isPlaceholder } from './instance.js'
-import { beforeRelyingOn, checksOf, staysAfterStop } from './tracking-rules.js'
+import { checksOf, staysAfterStop } from './tracking-rules.js'
 
 /** A failure only changes the priority. */
 const onlyWeighs = (balancer: Balancer): boolean =>
@@ -22,15 +23,8 @@ const priorityOf = ({ instance }: Balancer, works: boolean): number =>
 const withoutWeight = (site: Site, balancer: Balancer) => {
   const [check] = checksOf(balancer)
   const entry = balancer.instance.tracked.find(({ entry }) => entry.words[1] === 'weight')?.entry
-  const line = entry ?? lastOf(check?.block.children ?? [], 'weight') ?? balancer.instance.block
-  return {
-    ...at(line),
-    correction: [
-      ...beforeRelyingOn(site, balancer, check),
-      '# On every balancer. A failure then releases the address.',
-      entry ? `${entry.words[0]} weight 0` : 'weight 0',
-    ],
-  }
+  const home = at(entry ?? lastOf(check?.block.children ?? [], 'weight') ?? balancer.instance.block)
+  return { ...home, correction: [...beforeRelyingOn(site, balancer, home, check), ...withoutWeights(balancer, home)] }
 }
 
 /** A script that is not given may stop keepalived itself, as those of many guides do. */
@@ -55,6 +49,7 @@ const weightTooSmall: Rule = {
         ...withoutWeight(site, balancer),
         message: `After a failed check the priority is ${failed}, which is not below the ${priorityOf(best, true)} of ${otherName(best)}.`,
         ...staysDespiteCheck(balancer),
+        doubt: doubtAboutPair(balancer, best),
       }
     }
   },

@@ -1,4 +1,6 @@
+import { firstConfirm } from '../correction.js'
 import { type Invocation, written } from '../formats/command-line.js'
+import { setFlags } from '../formats/set-flags.js'
 import { booleanOf, known, placeOfSetting } from '../formats/setting.js'
 import { strayMistakes } from '../formats/strays.js'
 import { isLoopback } from '../formats/url.js'
@@ -21,7 +23,7 @@ with a typographic dash. A switch takes its value only after an equals sign.`,
 }
 
 const moveChecks =
-  '# First move the health checks that use the insecure port, also those of balancers, to the TLS port. Otherwise they fail and stop the API.'
+  '# First move the health checks and the clients that `ss -tn sport = :8080` shows, also those of balancers, to the TLS port. Otherwise they fail and stop the API.'
 
 const insecurePort: Rule = {
   id: 'kubernetes/insecure-port',
@@ -46,6 +48,12 @@ opened, and since 1.24 the API server rejects the flag.`,
   },
 }
 
+const confirmKubeletClient = firstConfirm(
+  'pgrep -a kube-apiserver',
+  'shows --kubelet-client-certificate, and that the kubelet has a kubeconfig and the authority of that certificate as its client CA',
+  'kubectl logs and exec stop working',
+)
+
 const openKubelet: Rule = {
   id: 'kubernetes/open-kubelet',
   title: 'The kubelet serves anybody',
@@ -59,7 +67,7 @@ of them. With one, both are off unless the file switches them on.`,
         start.flags.get(name)?.value ?? (start.isComplete && !start.flags.has('config') ? value : undefined)
       if (!booleanOf(usual('anonymous-auth', 'true')) || usual('authorization-mode', 'AlwaysAllow') !== 'AlwaysAllow') continue
       if (isLoopback(start.flags.get('address')?.value ?? '') || booleanOf(flagOf(start, 'enable-server')) === false) continue
-      const correction = [written(start, 'anonymous-auth', 'false'), written(start, 'authorization-mode', 'Webhook')]
+      const correction = [confirmKubeletClient, written(start, 'anonymous-auth', 'false'), written(start, 'authorization-mode', 'Webhook')]
       yield { ...placeOfSetting(start.flags.get('anonymous-auth') ?? start.flags.get('address') ?? start), ...common, correction }
     }
     for (const { document } of documentsOf(site, 'KubeletConfiguration')) {
@@ -69,7 +77,7 @@ of them. With one, both are off unless the file switches them on.`,
         yield {
           ...placeOfSetting(mode),
           ...common,
-          correction: ['authentication: { anonymous: { enabled: false } }', 'authorization: { mode: Webhook }'],
+          correction: [confirmKubeletClient, 'authentication: { anonymous: { enabled: false } }', 'authorization: { mode: Webhook }'],
         }
     }
   },
@@ -95,6 +103,7 @@ const removedFlag: Rule = {
           consequence: 'With a current version of Kubernetes, it exits at its start.',
           correction: [
             ...(name.startsWith('insecure-') && setting.value !== '0' ? [moveChecks] : []),
+            firstConfirm(`${start.program} --help`, `no longer lists --${name}`, 'wait until its upgrade'),
             name === 'api-servers' ? written(start, 'kubeconfig', '/etc/kubernetes/kubelet.conf') : `# Remove --${name}.`,
           ],
         }
@@ -118,7 +127,7 @@ that entry. The reconciler master-count keeps dead servers in the list instead, 
           ...placeOfSetting(reconciler),
           message: 'The API servers use the reconciler master-count.',
           consequence: 'If a control plane fails, its share of the requests from pods fails until it is back.',
-          correction: [written(start, 'endpoint-reconciler-type', 'lease')],
+          correction: setFlags(start, reconciler, { 'endpoint-reconciler-type': 'lease' }),
         }
       if (!address || reconciler?.value === 'none' || address.value === '0.0.0.0') continue
       const isShared = first && start.file.host && first !== start.file.host
@@ -153,7 +162,7 @@ last longer than the renew deadline, and that longer than 1.2 retry periods.`,
           ...placeOfSetting(elects),
           message: `${start.program} runs without an election.`,
           consequence: 'With several control planes, all of them act at once, and create or place pods twice.',
-          correction: [written(start, 'leader-elect', 'true')],
+          correction: setFlags(start, elects, { 'leader-elect': 'true' }),
         }
         continue
       }
@@ -172,7 +181,7 @@ last longer than the renew deadline, and that longer than 1.2 retry periods.`,
               : `The renew deadline of ${renew} s is too short for a retry period of ${retry} s.`,
           consequence: `${start.program} exits at its start.`,
           harm: 'cannot-start',
-          correction: Object.entries(usual).map(([name, value]) => written(start, name, value)),
+          correction: setFlags(start, setting, usual),
         }
     }
   },

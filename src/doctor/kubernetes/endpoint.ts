@@ -1,4 +1,5 @@
 import { formatAddress, parseAddress, parseCidr, within } from '../../base/ipv4.js'
+import { firstConfirm } from '../correction.js'
 import { known, placeOfSetting } from '../formats/setting.js'
 import { isLoopback, isPlainOnNetwork, urlOf } from '../formats/url.js'
 import { placeOf, type Rule } from '../program.js'
@@ -6,8 +7,12 @@ import { apiProxiesIn } from '../proxy/api-proxies.js'
 import { controlPlaneAddresses, controlPlaneLost, isLive, virtualIpsOf } from './addresses.js'
 import { documentsOf } from './reader.js'
 
-const endpointLine = 'controlPlaneEndpoint: api.example.com:6443'
-const endpointAdvice = '# Use a name for a virtual IP or a balancer. A running cluster also needs new certificates and kubeconfigs.'
+const endpointLine = 'controlPlaneEndpoint: ENDPOINT:6443'
+const endpointAdvice =
+  '# First set up a virtual IP or a balancer, and confirm that `nc -z ENDPOINT 6443` succeeds. A running cluster also needs new certificates and kubeconfigs.'
+
+const confirmEndpoint = (endpoint: string, otherwise: string): string =>
+  firstConfirm(`kubectl --server https://${endpoint} get --raw /readyz`, 'prints ok', otherwise)
 
 const noEndpoint: Rule = {
   id: 'kubeadm/no-endpoint',
@@ -25,16 +30,18 @@ the first control plane and refuses to add another one. Set a name from the firs
     ].flatMap((name) => (name && !isLoopback(name) && !virtual.has(name) ? name.toLowerCase() : []))
     for (const { file, document } of documentsOf(site, 'ClusterConfiguration')) {
       const endpoint = document.get('controlPlaneEndpoint')
-      const common = { outages: controlPlaneLost, correction: [endpointLine, endpointAdvice] }
+      const common = { outages: controlPlaneLost, correction: [endpointAdvice, endpointLine] }
       // The file for a member of a separate etcd, or for a list of images, creates no control plane.
       const isForCluster = document.entries.some(([key]) => /^(networking|apiServer|controllerManager|controlPlaneEndpoint)$/.test(key))
       const url = urlOf(known(endpoint.setting)?.value ?? '/')
-      if (!endpoint.text && isForCluster)
+      const isForEtcd = document.get('etcd', 'local', 'peerCertSANs').items.length > 0
+      if (!endpoint.text && (isForCluster || !isForEtcd) && !file.origin?.hiddenFrom)
         yield {
           ...placeOf(file, document.entries.some(([key]) => key === 'controlPlaneEndpoint') ? endpoint.line : document.get('kind').line),
           message: 'The cluster has no controlPlaneEndpoint.',
           consequence: 'No second control plane can join. If the only one fails, the API is down until it is back.',
           ...common,
+          doubt: isForCluster ? undefined : 'The file can be meant only for a list of images, or kubeadm can get the endpoint as a flag.',
         }
       else if (url?.host && (machines.has(url.host) || names.includes(url.host)))
         yield {
@@ -61,6 +68,7 @@ const joinsOneServer: Rule = {
         message: `${setting.value} is one control plane.`,
         consequence: 'While that machine is down, no node can join, also not its replacement.',
         correction: [
+          confirmEndpoint('ENDPOINT:6443', 'no node can join'),
           `apiServerEndpoint: ${documentsOf(site, 'ClusterConfiguration')[0]?.document.get('controlPlaneEndpoint').text || 'ENDPOINT:6443'}`,
         ],
       }
@@ -108,7 +116,10 @@ of a cache on the node.`,
         ...placeOfSetting(setting),
         message: `${setting.value} is not in the range of Services, ${subnet}.`,
         consequence: 'Unless that server forwards to the DNS of this cluster, pods cannot resolve the names of Services.',
-        correction: [`clusterDNS: [${formatAddress(range.first + 10)}]`],
+        correction: [
+          firstConfirm('kubectl -n kube-system get service kube-dns', 'shows this address', 'pods resolve no name'),
+          `clusterDNS: [${formatAddress(range.first + 10)}]`,
+        ],
       }
     }
   },
@@ -136,7 +147,7 @@ and kubeadm files, so give it those too. A component may use the API server on i
           message: `${host} is ${owner.host ?? 'one control plane'}, not a shared address.`,
           consequence: `If ${owner.host ?? 'that machine'} fails, this client has no API until it is back.`,
           outages: mayBeLocal ? undefined : controlPlaneLost,
-          correction: [`server: https://${endpoint}`],
+          correction: [confirmEndpoint(endpoint, 'this client loses the API'), `server: https://${endpoint}`],
         }
       }
   },
@@ -159,14 +170,21 @@ instead. A server with http:// has no protection at all.`,
             message: 'The client reaches the API over the network without TLS.',
             consequence: 'Anybody on this network can read and change its requests, Secrets included.',
             harm: 'exposes-data',
-            correction: [`server: https://${url.host}:6443`],
+            correction: [
+              confirmEndpoint(`${url.host}:6443`, 'give the client credentials and the authority'),
+              `server: https://${url.host}:6443`,
+            ],
           }
         else if (skips?.value === 'true')
           yield {
             ...placeOfSetting(skips),
             message: 'The client accepts any certificate.',
             consequence: 'A machine that takes over the address gets its requests and its token.',
-            correction: ['# Replace this line with:', 'certificate-authority: /etc/kubernetes/pki/ca.crt'],
+            correction: [
+              firstConfirm(`curl --cacert /etc/kubernetes/pki/ca.crt ${server.value}`, 'gets a response', 'this client loses the API'),
+              '# Instead of this line:',
+              'certificate-authority: /etc/kubernetes/pki/ca.crt',
+            ],
           }
       }
   },

@@ -1,3 +1,4 @@
+import { firstConfirm } from '../correction.js'
 import { membersOf, urlsIn } from '../etcd/member.js'
 import { written } from '../formats/command-line.js'
 import { known, placeOfSetting } from '../formats/setting.js'
@@ -5,6 +6,9 @@ import { isAddress, isLoopback, isPlainOnNetwork, urlsOf } from '../formats/url.
 import type { Rule } from '../program.js'
 import { controlPlaneLost } from './addresses.js'
 import { documentsOf, startsOf } from './reader.js'
+
+const confirmMembers = (urls: string): string =>
+  firstConfirm(`etcdctl --endpoints ${urls} endpoint health`, 'succeeds with the certificate of the API server', 'this line stops it')
 
 export const etcdServers: Rule = {
   id: 'kubernetes/etcd-servers',
@@ -41,7 +45,7 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
       const urls = urlsOf(setting?.value)
       const [first] = urls
       if (!setting || !first) continue
-      const place = { ...placeOfSetting(setting), correction: [line(right)] }
+      const place = { ...placeOfSetting(setting), correction: [confirmMembers(right), line(right)] }
       const wrong = urls.filter((url) => {
         const there = listeners.filter(({ host }) => host === url.host && isAddress(host) && !isLoopback(host))
         return there.length > 0 && !there.some(({ port, scheme }) => port === url.port && scheme === (url.scheme || scheme))
@@ -86,6 +90,7 @@ it fails when either machine does. Each URL needs the scheme and the port on whi
           consequence: 'Anybody on this network can read all Secrets, and etcd cannot tell the API server from an intruder.',
           harm: 'exposes-data',
           correction: [
+            confirmMembers(setting.value.replaceAll('http://', 'https://')),
             line(setting.value.replaceAll('http://', 'https://')),
             '# Also give it the authority of etcd and a client certificate.',
           ],

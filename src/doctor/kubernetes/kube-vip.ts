@@ -1,6 +1,7 @@
 import { leaseTakeoverMs } from '../../config/outage/cluster-parts.js'
 import { seriousOutageMs, spanText } from '../finding.js'
 import type { Container } from '../formats/pod.js'
+import { lineWith, replaceLine } from '../formats/set-flags.js'
 import { booleanOf, placeOfSetting } from '../formats/setting.js'
 import type { Rule, Site } from '../program.js'
 import { kubernetesReader } from './reader.js'
@@ -43,11 +44,12 @@ const alwaysPulls: Rule = {
     for (const { spec } of servingApi(site)) {
       const { setting } = spec.get('imagePullPolicy')
       if (setting?.value !== 'Always') continue
+      const line = lineWith(setting, 'imagePullPolicy', 'IfNotPresent')
       yield {
         ...placeOfSetting(setting),
         message: 'kube-vip starts only if its registry responds.',
         consequence: 'If the machines restart while the registry or DNS is down, the cluster has no virtual IP.',
-        correction: ['imagePullPolicy: IfNotPresent'],
+        correction: line ? replaceLine(setting, setting, line) : ['imagePullPolicy: IfNotPresent'],
       }
     }
   },

@@ -71,13 +71,17 @@ const isWanted = (document: YamlValue): boolean =>
     ? document.get('clusters').items.length > 0
     : /^(kubeadm|kubelet\.config|apiserver(\.config)?)\.k8s\.io\//.test(document.get('apiVersion').text ?? '')
 
+/** The unit of the packages, which a drop-in completes. */
+export const isBareKubelet = ({ program, form, flags }: Invocation): boolean => program === 'kubelet' && form === 'unit' && flags.size === 0
+
 const read = (file: SourceFile, siblings: Siblings): KubernetesFile | undefined => {
   const nothing = { starts: [], kubeVips: [], documents: [] }
   if (isUnit(file)) {
     const unit = systemdReader.parse(file, siblings)
     if (!unit?.start || !component.test(unit.start.program)) return undefined
     for (const part of unit.parts) siblings.merge(part)
-    return { ...nothing, starts: [unit.start] }
+    const isComplete = unit.start.isComplete && !isBareKubelet(unit.start) && !file.origin?.hiddenFrom
+    return { ...nothing, starts: [{ ...unit.start, isComplete }] }
   }
   if (isTemplate(file)) return void siblings.skip(file, undefined, templateReason)
   if (isVariables(file)) return { ...nothing, starts: startsInVariables(file) }

@@ -1,5 +1,6 @@
 import { hostAndPort, serverIn } from '../../client/kubeconfig.js'
 import { programOf, type Survey, type SurveyedHost, textOf } from '../../model/survey.js'
+import { firstConfirm } from '../correction.js'
 import type { Mistake } from '../finding.js'
 import type { Rule } from '../program.js'
 import { type ApiServerAt, apiServersOf, hasHosts, onlyServerAt, untilRepaired, yamlIn } from './topology.js'
@@ -7,6 +8,8 @@ import { type ApiServerAt, apiServersOf, hasHosts, onlyServerAt, untilRepaired, 
 /** The endpoint for corrections, unless it is one API server itself. */
 const entryOf = (survey: Survey): { host: string; port: number | string } =>
   survey.endpoint && !onlyServerAt(survey, survey.endpoint) ? survey.endpoint : { host: 'VIRTUAL-IP', port: 6443 }
+const confirmEntry = (survey: Survey): string =>
+  firstConfirm(`kubectl --server ${urlOf(survey)} get --raw /readyz`, 'prints ok on every node', 'these clients lose the API')
 const urlOf = (survey: Survey): string => `https://${entryOf(survey).host}:${entryOf(survey).port}`
 
 /** With one API server, there is nothing else to name. */
@@ -58,6 +61,7 @@ function* inApi(survey: Survey): Iterable<Mistake> {
       consequence: `If ${proxy.name} fails, ${losses['kube-proxy']} until it is back.`,
       outages: untilRepaired,
       correction: [
+        confirmEntry(survey),
         'kubectl -n kube-system edit configmap kube-proxy',
         `server: ${urlOf(survey)}`,
         'kubectl -n kube-system rollout restart daemonset kube-proxy',
@@ -73,6 +77,7 @@ function* inApi(survey: Survey): Iterable<Mistake> {
         consequence: `If ${server} fails, its pods lose the API until it is back. With a network plugin, no new pod starts.`,
         outages: untilRepaired,
         correction: [
+          confirmEntry(survey),
           `kubectl -n ${metadata.namespace} set env daemonset/${metadata.name} KUBERNETES_SERVICE_HOST=${host} KUBERNETES_SERVICE_PORT=${port}`,
         ],
       }
@@ -97,7 +102,7 @@ A component on a control plane may use the API server of its own machine.`,
           message: `${program} reaches the API only through ${server}.`,
           consequence: `If ${server} fails, ${losses[program]}.`,
           outages: untilRepaired,
-          correction: [`server: ${urlOf(survey)}`, `# Then restart ${program}.`],
+          correction: [confirmEntry(survey), `server: ${urlOf(survey)}`, `# Then restart ${program}.`],
         }
       }
     yield* inApi(survey)
@@ -110,7 +115,7 @@ export const pinnedUser: Rule = {
   explanation: `The kubeconfig of an administrator, the one that was given to doctor, or the one that kubeadm join reads from the ConfigMap
 cluster-info names one control plane. The cluster survives its loss, but whoever uses that kubeconfig does not notice.`,
   *check({ survey }) {
-    const correction = [`server: ${urlOf(survey)}`]
+    const correction = [confirmEntry(survey), `server: ${urlOf(survey)}`]
     const about = (what: string, server: string): Mistake => ({
       message: `${what} names only the API server of ${server}.`,
       consequence: `If ${server} fails, this kubeconfig and its copies stop working, although other API servers run.`,
@@ -131,7 +136,7 @@ cluster-info names one control plane. The cluster survives its loss, but whoever
       yield {
         message: `The ConfigMap cluster-info names only the API server of ${published.name}.`,
         consequence: `Every node that joins will depend on ${published.name}.`,
-        correction: ['kubectl -n kube-public edit configmap cluster-info', ...correction],
+        correction: correction.toSpliced(1, 0, 'kubectl -n kube-public edit configmap cluster-info'),
       }
   },
 }

@@ -1,7 +1,7 @@
 import { listenAddress, splitEndpoint } from '../proxy/endpoint.js'
 import { hasPlaceholder } from '../proxy/placeholder.js'
 import { type Clues, servingApi } from '../proxy/recognise-api.js'
-import type { ApiProxy, ProxyListener } from '../proxy/summary.js'
+import { type ApiProxy, optionsOf, type ProxyListener } from '../proxy/summary.js'
 import { type Block, blocksNamed, type Directive, type NginxConfig, named } from './config.js'
 import { timeMs } from './tokens.js'
 
@@ -25,9 +25,9 @@ export const settingOf = ({ server, stream }: Pick<Route, 'server' | 'stream'>, 
 const listenersOf = (server: Block | undefined): ProxyListener[] =>
   named(server, 'listen')
     .filter(({ values }) => !values[0]?.startsWith('unix:') && !values.includes('udp'))
-    .map(({ values: [text = ''], at }) => {
+    .map(({ values: [text = '', ...rest], at }) => {
       const { address, port } = splitEndpoint(/^\d+$/.test(text) ? `:${text}` : text)
-      return { address: listenAddress(address), port, transparent: false, at }
+      return { address: listenAddress(address), port, transparent: false, ...optionsOf(rest), at }
     })
 
 const routeOf = (config: NginxConfig, stream: Block, server: Route['server'], upstream: Route['upstream'], pass: Directive): Route => {
@@ -36,7 +36,7 @@ const routeOf = (config: NginxConfig, stream: Block, server: Route['server'], up
   const tries = Number(value('proxy_next_upstream_tries') ?? 0) || targets.length
   const servers = targets.map(({ values: [name = '', ...rest], at }) => {
     const { address, port } = splitEndpoint(name)
-    return { name, address, port, backup: rest.includes('backup'), at }
+    return { name, address, port, backup: rest.includes('backup'), ...optionsOf(rest.filter((word) => word !== 'backup')), at }
   })
   // nginx uses every address of a name.
   const mayBeSeveral = servers.length === 1 && (hasPlaceholder(servers[0]?.address ?? '') || targets[0]?.values.includes('resolve'))
@@ -105,7 +105,7 @@ const found = new WeakMap<NginxConfig, Route[]>()
 
 /** The routes of a configuration that serve the Kubernetes API. */
 export const apiRoutesOf = (config: NginxConfig): Route[] => {
-  const routes = found.get(config) ?? servingApi(routesOf(config), cluesOf)
+  const routes = found.get(config) ?? servingApi(routesOf(config), cluesOf, config.apiNames)
   found.set(config, routes)
   return routes
 }

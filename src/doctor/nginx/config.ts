@@ -26,6 +26,8 @@ export interface NginxConfig {
   /** The file is meant to be included in a block `stream` or `http`, which may supply settings. */
   isFragment: boolean
   refusals: Refusal[]
+  /** The backends that serve the API, as the user says. */
+  apiNames?: readonly string[]
 }
 
 export const named = (block: Block | undefined, name: string): Directive[] => block?.directives.filter((one) => one.name === name) ?? []

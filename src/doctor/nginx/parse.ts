@@ -100,7 +100,7 @@ const parse = (file: SourceFile, siblings: Siblings): NginxConfig | undefined =>
     return void siblings.skip(file, undefined, 'it is a template that is valid only after it is filled in')
   const isFragment = !['stream', 'http', 'events'].some((name) => blocksNamed(root, name).length > 0)
   if (refusal) return { root: emptyBlock(), streams: [], isFragment, refusals: [refusal] }
-  const config: NginxConfig = { root, streams: streamsOf(root, isFragment), isFragment, refusals: [] }
+  const config: NginxConfig = { root, streams: streamsOf(root, isFragment), isFragment, refusals: [], apiNames: siblings.apiBackends }
   return { ...config, refusals: [...checkDirectives(config)].slice(0, 20) }
 }
 

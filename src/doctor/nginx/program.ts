@@ -1,4 +1,5 @@
 import type { Program } from '../program.js'
+import { noApi } from '../proxy/recognise-api.js'
 import { serverListRules } from '../proxy/server-list.js'
 import { apiRoutesOf } from './api-streams.js'
 import { nginxReader } from './parse.js'
@@ -12,7 +13,15 @@ export const nginx: Program = {
       program: 'nginx',
       proxies: (site) =>
         site.read(nginxReader).flatMap(({ file, config }) => apiRoutesOf(config).map(({ summary }) => ({ file, proxy: summary }))),
-      serverLine: (_name, endpoint) => `server ${endpoint};`,
+      serverLine: (_name, endpoint, { options = '' }) => `server ${endpoint}${options};`,
     }),
   ],
+  *gaps(site) {
+    for (const { file, config } of site.read(nginxReader)) {
+      const routes = apiRoutesOf(config)
+      if (routes.length === 0 && config.refusals.length === 0) yield { file, reason: noApi }
+      if (routes.some(({ server, upstream }) => server?.block.incomplete || upstream?.block.incomplete))
+        yield { file, reason: 'a template or a missing file hides settings for the API' }
+    }
+  },
 }

@@ -1,11 +1,11 @@
 import { connectWaitMs } from '../../config/outage/api-server.js'
+import { editsOf, type Located } from '../correction.js'
 import { type Mistake, spanText } from '../finding.js'
 import { isLoopback } from '../formats/url.js'
 import type { Rule, Site, SourceFile } from '../program.js'
-import { editsOf, type Located } from '../proxy/correction.js'
 import { insecurePort } from '../proxy/insecure-port.js'
 import { servingInsecurePort } from '../proxy/recognise-api.js'
-import { refusalMistake, ruleForEach } from '../proxy/rule.js'
+import { confirmNames, refusalMistake, ruleForEach } from '../proxy/rule.js'
 import { idleRules, longConnectMs, seconds } from '../proxy/timeouts.js'
 import { apiRoutesOf, cluesOf, endsTls, type Route, routesOf, settingOf } from './api-streams.js'
 import { allIn, blocksNamed, named } from './config.js'
@@ -133,7 +133,14 @@ const httpMode: Rule = {
         at,
         message: 'nginx ends the TLS connections of the clients of the API.',
         consequence: 'Client certificates do not reach the API server, so kubelets and kubeadm cannot use this address.',
-        correction: ['# Use this, with the upstream, in a block stream:', 'server {', '  listen PORT;', '  proxy_pass UPSTREAM;', '}'],
+        correction: [
+          confirmNames,
+          '# Use this, with the upstream, in a block stream:',
+          'server {',
+          '  listen PORT;',
+          '  proxy_pass UPSTREAM;',
+          '}',
+        ],
       }))
     }),
 }
@@ -149,7 +156,7 @@ const insecure: Rule = {
           host: file.host,
           at,
           ...insecurePort.mistake(backend),
-          correction: [`# Remove the upstream ${backend} and the server that uses it.`],
+          correction: [insecurePort.confirmUnused, `# Remove the upstream ${backend} and the server that uses it.`],
         })),
     ),
 }

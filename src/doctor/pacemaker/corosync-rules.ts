@@ -1,3 +1,4 @@
+import { firstConfirm } from '../correction.js'
 import { type Parsed, type Program, placeOf, type Rule, type Site } from '../program.js'
 import { type Corosync, corosyncReader } from './corosync.js'
 import { pacemakerHasEndpoint } from './hosts.js'
@@ -44,10 +45,15 @@ Only the transport knet can encrypt.`,
         consequence: `Whoever is on this network can read the configuration of Pacemaker${isOpen ? ', and can pose as a node to change it' : ''}.`,
         harm: isOpen ? 'exposes-data' : undefined,
         correction: [
+          firstConfirm(
+            'sha256sum /etc/corosync/authkey',
+            'prints the same on all nodes',
+            'Corosync does not start; corosync-keygen creates a key',
+          ),
           'transport: knet',
           'crypto_cipher: aes256',
           'crypto_hash: sha256',
-          '# Give all nodes the same key from corosync-keygen. Restart them together, with Pacemaker in maintenance mode.',
+          '# Restart all nodes together, with Pacemaker in maintenance mode.',
         ],
       }
     }

@@ -1,3 +1,4 @@
+import { firstConfirm } from '../correction.js'
 import type { Mistake } from '../finding.js'
 
 /** The texts of the rule for port 8080 of the API server. */
@@ -8,6 +9,11 @@ export const insecurePort = {
       'Before Kubernetes 1.20, the API server could serve port 8080 without authentication or authorization. Later versions have no such ' +
       'port. Use the TLS port, 6443.',
   },
+  confirmUnused: firstConfirm(
+    'ss -Htn dport = :8080',
+    'prints nothing on the balancers',
+    'give those clients a kubeconfig for the TLS port',
+  ),
   mistake: (backend: string): Omit<Mistake, 'correction'> => ({
     message: `${backend} forwards to port 8080 of the API servers.`,
     consequence: 'Whoever reaches the proxy administers the cluster and reads all Secrets. From Kubernetes 1.20 on, the port is closed.',

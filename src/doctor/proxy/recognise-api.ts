@@ -38,11 +38,17 @@ const isLikely = (clues: Clues): boolean => {
   return !clues.serverPorts.includes(443) && (named(clues, kubernetes, controlPlane) || named(clues, /^apiserver/))
 }
 
-/** The backends that serve the Kubernetes API: those with its usual port, or else those whose name or frontend says so. */
-export const servingApi = <Backend>(backends: readonly Backend[], cluesOf: (backend: Backend) => Clues): Backend[] => {
-  const certain = backends.filter((backend) => isCertain(cluesOf(backend)))
+/** The backends that serve the Kubernetes API: those that the user names or that have its usual port, or else those whose name or frontend says so. */
+export const servingApi = <Backend>(
+  backends: readonly Backend[],
+  cluesOf: (backend: Backend) => Clues,
+  names: readonly string[] = [],
+): Backend[] => {
+  const certain = backends.filter((backend) => isCertain(cluesOf(backend)) || cluesOf(backend).names.some((name) => names.includes(name)))
   return certain.length > 0 ? certain : backends.filter((backend) => isLikely(cluesOf(backend)))
 }
+
+export const noApi = 'no backend was recognised as the Kubernetes API, so only its syntax was checked. If it has one: --api-backend NAME'
 
 /** The backends that lead to the API server's former port without authentication: by their name, or because they have the API's hosts. */
 export const servingInsecurePort = <Backend>(backends: readonly Backend[], cluesOf: (backend: Backend) => Clues): Backend[] => {

@@ -1,6 +1,6 @@
+import { editsOf, firstConfirm, joinAdditions } from '../correction.js'
 import type { Mistake, Position } from '../finding.js'
 import type { Rule, Site, SourceFile } from '../program.js'
-import { editsOf, joinAdditions } from './correction.js'
 
 /** A rule of a proxy that looks at one part of a file at a time, such as a backend. */
 export const ruleForEach = <Part extends { file: SourceFile }>(
@@ -40,3 +40,10 @@ export const refusalMistake = (program: string, { host }: SourceFile, refusal: R
   harm: refusal.since ? undefined : 'cannot-start',
   correction: refusal.correction.startsWith('#') ? [refusal.correction] : editsOf(refusal).replace(refusal, refusal.correction),
 })
+
+/** Begins a correction after which clients see the certificate of the API servers. */
+export const confirmNames = firstConfirm(
+  'openssl x509 -noout -ext subjectAltName -in /etc/kubernetes/pki/apiserver.crt',
+  'lists the name that clients use, and that they trust the authority of the cluster',
+  'they refuse to connect',
+)

@@ -1,8 +1,8 @@
 import { isIP } from 'node:net'
+import { editsOf, firstConfirm } from '../correction.js'
 import type { Mistake } from '../finding.js'
 import { isLoopback } from '../formats/url.js'
 import type { Rule, Site, SourceFile } from '../program.js'
-import { editsOf } from './correction.js'
 import { hasPlaceholder } from './placeholder.js'
 import { ruleForEach } from './rule.js'
 import type { ApiProxy, ProxiedServer } from './summary.js'
@@ -12,7 +12,8 @@ export interface ProxyKind {
   program: ApiProxy['program']
   /** The proxies for the API whose settings are certain. */
   proxies(site: Site): { file: SourceFile; proxy: ApiProxy }[]
-  serverLine(name: string, endpoint: string): string
+  /** `like` is a server whose options the new one gets. */
+  serverLine(name: string, endpoint: string, like: ProxiedServer): string
 }
 
 const endpointOf = ({ address, port }: ProxiedServer): string => (port === undefined ? address : `${address}:${port}`)
@@ -56,7 +57,7 @@ const oneBackend = (kind: ProxyKind): Rule =>
                 ...[1, 2, 3].map((n) => `  server ADDRESS-${n}:${port};`),
                 '}',
               ]
-            : editsOf(server).addAfter(server, ...[2, 3].map((n) => kind.serverLine(`control-plane-${n}`, `ADDRESS-${n}:${port}`))),
+            : editsOf(server).addAfter(server, ...[2, 3].map((n) => kind.serverLine(`control-plane-${n}`, `ADDRESS-${n}:${port}`, server))),
       }
     },
   )
@@ -78,7 +79,7 @@ const twoBackends = (kind: ProxyKind): Rule =>
         at: last.at,
         message: `${proxy.backend} has two API servers.`,
         consequence: 'If etcd runs only on these two machines, the loss of either one stops the API until it is repaired.',
-        correction: editsOf(last).addAfter(last, kind.serverLine('control-plane-3', `ADDRESS-3:${last.port ?? 6443}`)),
+        correction: editsOf(last).addAfter(last, kind.serverLine('control-plane-3', `ADDRESS-3:${last.port ?? 6443}`, last)),
       }
     },
   )
@@ -99,7 +100,7 @@ const duplicateBackend = (kind: ProxyKind): Rule =>
             at: server.at,
             message: `${proxy.backend} lists ${endpointOf(server)} twice.`,
             consequence: 'The proxy has fewer API servers than it seems, and a failure of this one affects a larger share of the clients.',
-            correction: editsOf(server).replace(server, kind.serverLine(server.name, `ADDRESS:${server.port ?? 6443}`)),
+            correction: editsOf(server).replace(server, kind.serverLine(server.name, `ADDRESS:${server.port ?? 6443}`, server)),
           }
         seen.add(endpointOf(server))
       }
@@ -127,7 +128,7 @@ const loop = (kind: ProxyKind): Rule =>
         consequence: 'Connections return to the proxy instead of reaching an API server, or one of the two programs cannot open its port.',
         harm: 'cuts-normal-use',
         correction: [
-          '# If an API server has this address, let the proxy listen on port 8443. Otherwise:',
+          '# First look up with `kubectl get nodes -o wide` whether a control plane has this address. If so, let the proxy listen on port 8443. Otherwise:',
           ...editsOf(server).remove(server),
         ],
       }
@@ -163,6 +164,7 @@ const portTaken = (kind: ProxyKind): Rule =>
         consequence: 'The program that starts second cannot start.',
         harm: 'cannot-start',
         correction: [
+          firstConfirm('ss -Hltn sport = :8443', 'prints nothing there', 'choose another port'),
           ...editsOf(listener).replace(listener, kind.program === 'haproxy' ? 'bind :8443' : 'listen 8443;'),
           '# Then use port 8443 in controlPlaneEndpoint and in all kubeconfigs.',
         ],
@@ -202,7 +204,10 @@ const missingBackend = (kind: ProxyKind): Rule =>
         at: proxy.at,
         message: `${proxy.backend} lacks the API server ${missing.address}, which the files of ${missing.host} name.`,
         consequence: 'If the listed servers fail, this proxy has no API server, although one still works.',
-        correction: editsOf(proxy).addAfter(last, kind.serverLine(`api-${missing.address}`, `${missing.address}:${last.port ?? 6443}`)),
+        correction: [
+          firstConfirm('kubectl get nodes -o wide', `lists ${missing.address} as a control plane`, 'clients reach another cluster'),
+          ...editsOf(proxy).addAfter(last, kind.serverLine(`api-${missing.address}`, `${missing.address}:${last.port ?? 6443}`, last)),
+        ],
       }
     },
   )

@@ -8,6 +8,8 @@ export interface ProxyListener {
   port: number | undefined
   /** haproxy's `transparent`: it can listen on an address that the host does not have. */
   transparent: boolean
+  /** The further words of its line, each after a space. */
+  options?: string
   at: Position
 }
 
@@ -17,6 +19,8 @@ export interface ProxiedServer {
   address: string
   port: number | undefined
   backup: boolean
+  /** The further words of its line that suit another server too, each after a space. */
+  options?: string
   at: Position
 }
 
@@ -57,3 +61,6 @@ export interface ApiProxy {
   /** A URL that the proxy answers itself (`monitor-uri`), whatever the state of the API servers. */
   monitor?: { address: string; port: number; path: string }
 }
+
+/** For the member `options`. */
+export const optionsOf = (words: readonly string[]): { options?: string } => (words.length > 0 ? { options: ` ${words.join(' ')}` } : {})

@@ -1,4 +1,5 @@
 import { nearestWord } from '../../base/nearest-word.js'
+import { editsOf } from '../correction.js'
 import { linesOf, placeOfSetting } from '../formats/setting.js'
 import { type Program, placeOf, type Rule } from '../program.js'
 import { brokenEnd, clusterPrograms, listOf, systemdReader } from './reader.js'
@@ -38,13 +39,17 @@ purpose when they lose their lease. Other machines hide the loss, until the last
   *check(site) {
     for (const { config } of site.read(systemdReader)) {
       const { start, isDropIn } = config
+      // systemd refuses to restart a unit of this type after a success, and older versions at all.
+      if (listOf(config, 'Type').at(-1)?.value === 'oneshot' || start?.file.origin?.hiddenFrom) continue
       const restart = listOf(config, 'Restart').at(-1)
       if (!start || isDropIn || !clusterPrograms.includes(start.program) || (restart && !/^(no|on-success)$/.test(restart.value))) continue
+      const home = placeOf((restart ?? start).file, (restart ?? start).line)
+      const pause = listOf(config, 'RestartSec').length > 0 ? [] : ['RestartSec=1']
       yield {
-        ...placeOfSetting(restart ?? start),
+        ...home,
         message: `systemd does not restart ${start.program} after a failure.`,
         consequence: `If ${start.program} crashes, it stays down on this machine until somebody logs in.`,
-        correction: ['[Service]', 'Restart=on-failure', 'RestartSec=1'],
+        correction: editsOf(home)[restart ? 'replace' : 'addBefore'](home, 'Restart=on-failure', ...pause),
       }
     }
   },

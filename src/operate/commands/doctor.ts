@@ -1,6 +1,7 @@
 import { resolve } from 'node:path'
 import type { CommonLogin } from '../../discover/logins.js'
-import { type Diagnosis, examine } from '../../doctor/examine.js'
+import { type Diagnosis, examination } from '../../doctor/examine.js'
+import type { Patch } from '../../doctor/patch/patch.js'
 import { rulesNamed } from '../../doctor/programs.js'
 import { readPaths } from '../../doctor/read-paths.js'
 import type { Survey } from '../../model/survey.js'
@@ -15,6 +16,10 @@ export interface DoctorRequest extends CommonLogin {
   context?: string | undefined
   /** Findings to silence: `RULE` or `PROGRAM/*`, optionally with `@HOST` or `@FILE`. */
   ignore?: readonly string[]
+  /** Backends of haproxy and upstreams of nginx that serve the Kubernetes API, if doctor does not recognise them. */
+  apiBackends?: readonly string[]
+  /** Adds a patch for the files in `paths` to the result. */
+  diff?: boolean
   /** For relative paths. Default: that of the process. */
   cwd?: string
   signal?: AbortSignal
@@ -36,7 +41,10 @@ const surveyOf = async ({ paths, hosts = [], kubeconfig, context, cwd = process.
 }
 
 /** Reads configuration and applies the rules. Needs no cluster file, state directory or bundle. */
-export const doctor = async (request: DoctorRequest): Promise<Diagnosis> => {
+export const doctor = async (request: DoctorRequest): Promise<Diagnosis & { patch?: Patch }> => {
   for (const pattern of request.ignore ?? []) rulesNamed(pattern.split('@')[0] ?? '')
-  return examine(await surveyOf(request), request.ignore)
+  const examined = examination(await surveyOf(request), request.ignore, request.apiBackends)
+  if (!request.diff || request.hosts?.length) return examined.diagnosis
+  const { patchOf } = await import('../../doctor/patch/patch.js')
+  return { ...examined.diagnosis, patch: patchOf(examined, request.cwd ?? process.cwd()) }
 }

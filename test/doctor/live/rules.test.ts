@@ -132,5 +132,8 @@ it('a pinned kubelet gets its line and the endpoint', () => {
   const survey = sound()
   write(survey, 'w-1', kubeletConf, first)
   const finding = examine(survey).findings.find(({ rule }) => rule === 'cluster/pinned-component')
-  expect(finding).toMatchObject({ at: { file: kubeletConf, line: 6 }, correction: [`server: https://${ip(10)}:6443`, expect.any(String)] })
+  expect(finding).toMatchObject({
+    at: { file: kubeletConf, line: 6 },
+    correction: [expect.stringContaining('First confirm'), `server: https://${ip(10)}:6443`, expect.any(String)],
+  })
 })

@@ -26,8 +26,8 @@ it.each(cases)('$program agrees on $name', ({ program, text }) => {
   expect(accepts(program, text)).toBe(!findingsOf(text).some(({ rule }) => /broken|outdated/.test(rule)))
 })
 
-const followed = (text: string, correction: readonly string[]): string =>
-  corrected(text, correction)
+const followed = (text: string, ...corrections: (readonly string[])[]): string =>
+  corrected(text, ...corrections)
     .replace(/ADDRESS-?(\d?)/g, '192.0.2.10$1')
     .replace('PORT', '6443')
 
@@ -51,10 +51,7 @@ it.each(withLines)('the correction of $rule for $name loads and ends the finding
 const withSeveral = cases.filter(({ text }) => withLines.filter((one) => one.text === text).length > 1)
 
 it.each(withSeveral)('all corrections for $name work together in $program', ({ program, text }) => {
-  const after = followed(
-    text,
-    findingsOf(text).flatMap(({ correction }) => correction),
-  )
+  const after = followed(text, ...findingsOf(text).map(({ correction }) => correction))
   expect(accepts(program, after), after).toBe(true)
   expect(findingsOf(after), after).toEqual([])
 })

@@ -81,7 +81,7 @@ describe('files that are not whole', () => {
     (lines) => {
       const { findings, unexamined } = diagnose({ 'a.cfg': sound.haproxy.replace('  default-server', `${lines}  default-server`) })
       expect(findings).toEqual([])
-      expect(unexamined).toMatchObject([{ reason: expect.stringContaining('the section is left out') }])
+      expect(unexamined).toMatchObject([{ isPartial: true }, { reason: expect.stringContaining('the section is left out') }])
     },
   )
 
@@ -137,10 +137,8 @@ describe('files that are not whole', () => {
     expect(brief(findingsOf(text))).toBe('idle-tiny:12!')
   })
 
-  it.each([
-    ['README.md', `# Setup\n\nWrite this:\n\n${sound.haproxy.replace('1h', '1s')}`],
-    ['install', `#!/bin/sh\ncat <<E > /etc/nginx/nginx.conf\n${sound.nginx.replace('1h', '1s')}E\n`],
-  ])('leaves %s alone', (path, text) => expect(diagnose({ [path]: text }).findings).toEqual([]))
+  it('leaves the prose of a page alone', () =>
+    expect(diagnose({ 'README.md': `# Setup\n\nWrite this:\n\n${sound.haproxy.replace('1h', '1s')}` }).findings).toEqual([]))
 })
 
 describe('hosts', () => {

@@ -1,6 +1,6 @@
+import { editsOf, type Located } from '../../correction.js'
 import { type AnonymousRefusal, anonymousRefusalOf, confirmReadyz } from '../../kubernetes/anonymous.js'
 import type { Site } from '../../program.js'
-import { editsOf, type Located } from '../../proxy/correction.js'
 import type { ApiBackend } from '../api-backends.js'
 import { ancestry, type Line, type Section } from '../config.js'
 import { selectsCheck } from '../health-check.js'

@@ -1,6 +1,6 @@
+import { editsOf, type Located } from '../../correction.js'
 import type { Mistake } from '../../finding.js'
 import type { Rule, Site, SourceFile } from '../../program.js'
-import { editsOf, type Located } from '../../proxy/correction.js'
 import { ruleForEach } from '../../proxy/rule.js'
 import { type ApiBackend, apiBackendsOf } from '../api-backends.js'
 import { ownLines, type Section } from '../config.js'

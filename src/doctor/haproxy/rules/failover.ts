@@ -1,7 +1,7 @@
 import { backendDetectMs, backendFailedMs, connectWaitMs, keptConnectionMs } from '../../../config/outage/api-server.js'
 import type { Span } from '../../../model/span.js'
+import { editsOf } from '../../correction.js'
 import { seriousOutageMs, spanText } from '../../finding.js'
-import { editsOf } from '../../proxy/correction.js'
 import { clientPing, longConnectMs, seconds } from '../../proxy/timeouts.js'
 import type { ApiBackend } from '../api-backends.js'
 import { ownLines, setting } from '../config.js'

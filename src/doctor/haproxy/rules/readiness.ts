@@ -1,7 +1,7 @@
+import { editsOf } from '../../correction.js'
 import type { Mistake, Outage } from '../../finding.js'
 import { confirmReadyz } from '../../kubernetes/anonymous.js'
 import type { Site } from '../../program.js'
-import { editsOf } from '../../proxy/correction.js'
 import { hasPlaceholder } from '../../proxy/placeholder.js'
 import type { ApiBackend } from '../api-backends.js'
 import { type Line, ownLines } from '../config.js'
@@ -180,7 +180,7 @@ const healthz = backendRule(
     const edits = editsOf(request)
     // Only the path is repeated: the rest of the line can hold a token.
     const correction = check.authenticates
-      ? [`# In line ${request.at.line}, replace ${path} with /readyz.`]
+      ? [`# In line ${request.at.line}, replace ${path} with /readyz. Every user who may read the one may read the other.`]
       : check.section.lines.includes(request) && !refusal
         ? [confirmReadyz('haproxy/no-readiness'), ...edits.replace(request, request.raw.join(' ').replace(path, '/readyz'))]
         : askReadyz(request, check.section, refusal)

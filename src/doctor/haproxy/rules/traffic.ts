@@ -1,11 +1,12 @@
+import { firstConfirm } from '../../correction.js'
 import { isLoopback } from '../../formats/url.js'
 import type { Rule } from '../../program.js'
-import { editsOf } from '../../proxy/correction.js'
 import { insecurePort } from '../../proxy/insecure-port.js'
 import { servingInsecurePort } from '../../proxy/recognise-api.js'
+import { confirmNames } from '../../proxy/rule.js'
 import { idleRules, seconds } from '../../proxy/timeouts.js'
-import { apiBackendsOf, backendsOf, cluesOf, endsTls, listenersOf } from '../api-backends.js'
-import { isFrontend, modeOf, ownLines, setting } from '../config.js'
+import { backendsOf, cluesOf, endsTls, listenersOf } from '../api-backends.js'
+import { modeOf, ownLines, routesOf, setting } from '../config.js'
 import { haproxyReader } from '../parse.js'
 import { backendRule, withoutOptions, withSetting } from './backend-rule.js'
 
@@ -52,6 +53,10 @@ const httpMode = backendRule(
         : 'One side speaks TLS and the other does not, so no request reaches the API server.',
       harm: works ? undefined : 'cuts-normal-use',
       correction: [
+        ...(works || ending ? [confirmNames] : []),
+        ...(frontends.some((one) => routesOf(one).length > 1)
+          ? ['# Give the API a frontend of its own, because the other backends need HTTP.']
+          : []),
         ...[...new Set(inHttp)].flatMap((one) => withSetting(home, one, 'mode', 'tcp')),
         ...(ending ? ['# Remove ssl and crt from bind.'] : []),
         ...(encrypts ? ['# Replace ssl with check-ssl on the servers.'] : []),
@@ -75,7 +80,10 @@ const proxyProtocol = backendRule(
       at: option.line.at,
       message: `${option.name} sends a header that the API server does not understand.`,
       consequence: 'Unless the server is another proxy, every TLS handshake fails.',
-      correction: withoutOptions(option.line, { lines: sending }, names),
+      correction: [
+        firstConfirm('curl -k https://SERVER:6443/livez', 'gets a response', 'the server is a proxy that needs the header'),
+        ...withoutOptions(option.line, { lines: sending }, names),
+      ],
     }
   },
 )
@@ -89,31 +97,14 @@ const insecure: Rule = {
         const { section, frontends } = backend
         if (frontends.flatMap(listenersOf).every(({ address }) => address && isLoopback(address))) continue
         const names = [...new Set([...frontends, section])].map(({ kind, name }) => `${kind} ${name}`)
-        yield { host: file.host, at: section.at, ...insecurePort.mistake(section.name), correction: [`# Remove ${names.join(' and ')}.`] }
-      }
-  },
-}
-
-const openAdmin: Rule = {
-  id: 'haproxy/open-admin',
-  title: 'Everybody in the network can switch API servers off in haproxy',
-  explanation: '`stats admin if TRUE` without `stats auth` lets every visitor of the statistics page disable servers.',
-  *check(site) {
-    for (const { file, config } of site.read(haproxyReader).filter(({ config }) => apiBackendsOf(config).length > 0))
-      for (const page of config.sections.filter(isFrontend)) {
-        const [admin] = ownLines(page, 'stats', 'admin', 'if', 'TRUE')
-        const guards = [['stats', 'auth'], ['stats', 'http-request'], ['http-request'], ['tcp-request']]
-        const isOpen = listenersOf(page).some(({ address }) => address && !isLoopback(address))
-        if (!admin || !isOpen || guards.some((start) => setting(page, ...start))) continue
         yield {
           host: file.host,
-          at: admin.at,
-          message: `The statistics page of ${page.name} accepts commands without a password.`,
-          consequence: 'Whoever reaches the port can take every API server out of service.',
-          correction: editsOf(admin).remove(admin),
+          at: section.at,
+          ...insecurePort.mistake(section.name),
+          correction: [insecurePort.confirmUnused, `# Remove ${names.join(' and ')}.`],
         }
       }
   },
 }
 
-export const trafficRules = [...idle, httpMode, proxyProtocol, insecure, openAdmin]
+export const trafficRules = [...idle, httpMode, proxyProtocol, insecure]

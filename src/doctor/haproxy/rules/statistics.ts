@@ -1,0 +1,61 @@
+import { editsOf } from '../../correction.js'
+import { isLoopback } from '../../formats/url.js'
+import type { Rule } from '../../program.js'
+import { apiBackendsOf, listenersOf } from '../api-backends.js'
+import { ancestry, isFrontend, modeOf, ownLines, setting } from '../config.js'
+import { haproxyReader } from '../parse.js'
+
+const openAdmin: Rule = {
+  id: 'haproxy/open-admin',
+  title: 'Everybody in the network can switch API servers off in haproxy',
+  explanation: '`stats admin if TRUE` without `stats auth` lets every visitor of the statistics page disable servers.',
+  *check(site) {
+    for (const { file, config } of site.read(haproxyReader).filter(({ config }) => apiBackendsOf(config).length > 0))
+      for (const page of config.sections.filter(isFrontend)) {
+        const [admin] = ownLines(page, 'stats', 'admin', 'if', 'TRUE')
+        const guards = [['stats', 'auth'], ['stats', 'http-request'], ['http-request'], ['tcp-request']]
+        const isOpen = listenersOf(page).some(({ address }) => address && !isLoopback(address))
+        if (!admin || !isOpen || guards.some((start) => setting(page, ...start))) continue
+        yield {
+          host: file.host,
+          at: admin.at,
+          message: `The statistics page of ${page.name} accepts commands without a password.`,
+          consequence: 'Whoever reaches the port can take every API server out of service.',
+          correction: editsOf(admin).remove(admin),
+        }
+      }
+  },
+}
+
+const wellKnown =
+  /^(admin|root|haproxy|stats?|pass(word|wd)?|p@ssw0rd|secret|test|changeme|qwerty|awesomepassword)?(\d{1,2}|1234?5?6?7?8?)?$/i
+
+const knownPassword: Rule = {
+  id: 'haproxy/known-password',
+  title: 'The statistics page of haproxy has a well-known password',
+  explanation:
+    'Guides print a password, and their readers keep it. The page shows the address and the state of every server, and with `stats admin` ' +
+    'it can disable them. The rule reports a page on all addresses whose password is common, or the name of its user.',
+  *check(site) {
+    for (const { file, config } of site.read(haproxyReader).filter(({ config }) => apiBackendsOf(config).length > 0))
+      for (const page of config.sections.filter((one) => isFrontend(one) && modeOf(one) === 'http')) {
+        const login = ancestry(page)
+          .flatMap((section) => ownLines(section, 'stats', 'auth'))
+          .find(({ words: [, , both = ''] }) =>
+            both.split(':').some((part, i, [user]) => i === 1 && (part === user || wellKnown.test(part))),
+          )
+        if (!login || !listenersOf(page).some(({ address }) => address === '*')) continue
+        yield {
+          host: file.host,
+          at: login.at,
+          message: `The statistics page of ${page.name} listens on all addresses, and its password is easy to guess.`,
+          consequence: `Whoever reaches the port ${setting(page, 'stats', 'admin') ? 'can take every API server out of service' : 'sees all servers and their state'}.`,
+          correction: [
+            '# Replace it with the output of `openssl rand -hex 16`, here and in your monitoring. Or bind the page to 127.0.0.1.',
+          ],
+        }
+      }
+  },
+}
+
+export const statisticsRules = [openAdmin, knownPassword]

@@ -1,0 +1,79 @@
+import { execFileSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { asJson, doctor, folders } from './folders.js'
+import { keepalivedConf, sound } from './keepalived-files.js'
+import { sample } from './samples.js'
+
+const folderWith = folders()
+const edited = (...edits) => sample('haproxy/haproxy.cfg', ...edits).text
+const careless = edited(
+  '  option redispatch\n',
+  '',
+  'shutdown-sessions',
+  'shutdown-sessions  inter 10s # slow',
+  '  bind :8443',
+  '  timeout client 9s # short',
+)
+const repaired = careless
+  .replace('client 9s', 'client 1h')
+  .replace('  inter 10s', '')
+  .replace(
+    'backend apiservers\n  o',
+    'backend apiservers\n  timeout server 1h\n  default-server inter 2s fastinter 500ms downinter 1s fall 2 rise 2\n  option redispatch 1\n  o',
+  )
+
+describe.each([[['git', 'apply']], [['patch', '-p1', '--fuzz=0']]])('%j', ([program, ...args]) => {
+  const patched = async (files: Record<string, string>) => {
+    const cwd = folderWith(files)
+    const { out } = await doctor(cwd, '.', '--diff')
+    const read = () => Object.fromEntries(Object.keys(files).map((path) => [path, readFileSync(join(cwd, path), 'utf8')]))
+    expect(read()).toEqual(files)
+    execFileSync(program, args, { cwd, input: out, stdio: 'pipe' })
+    return read()
+  }
+
+  it.each([
+    ['haproxy.cfg', (text) => text],
+    ['windows.cfg', (text) => text.replaceAll('\n', '\r\n')],
+    ['tabs.cfg', (text) => text.replace(/^ {2}/gm, '\t')],
+    ['my "files"/größe.cfg', (text) => text],
+    ['map.yaml', (text) => `data:\n  haproxy.cfg: |\n${text.replace(/^(?=.)/gm, '    ')}`],
+    ['setup.sh', (text) => `cat <<E\n${text}E`],
+  ])('applies the patch for %s, which keeps its form', async (path, form) => {
+    expect(await patched({ [path]: form(careless) })).toEqual({ [path]: form(repaired) })
+  })
+
+  it('applies one patch for several programs', async () => {
+    const after = await patched({
+      'etcd.conf': 'ETCD_LISTEN_PEER_URLS=＂http://10.0.0.1:2380＂ # peers\nETCD_INITIAL_CLUSTER_STATE=＂exist＂\n',
+      'kubelet.service': '[Service]\nExecStart=/usr/bin/kubelet --config=/a',
+      'keepalived.conf': keepalivedConf({ ...sound, globals: ['vrrp_strict'] }),
+    })
+    expect(after).toEqual({
+      'etcd.conf': 'ETCD_LISTEN_PEER_URLS="http://10.0.0.1:2380"\nETCD_INITIAL_CLUSTER_STATE="existing"\n',
+      'kubelet.service': '[Service]\nRestart=on-failure\nRestartSec=1\nExecStart=/usr/bin/kubelet --config=/a',
+      'keepalived.conf': keepalivedConf(sound),
+    })
+  })
+})
+
+it.each([
+  ['no-readiness', 'it begins with a test', edited('  option httpchk GET /readyz\n', '')],
+  ['two-backends', 'it needs your decision', edited(/ {2}server c.*\n/, '')],
+  ['idle-tiny', 'its hunk would show a password', edited('  bind :8443', '  timeout client 9s\n  stats auth me:s3cr3t')],
+  ['idle-tiny', 'its hunk has control characters, or text that is not UTF-8', edited('  bind :8443', '  timeout client 9s # \x1b[2J')],
+  ['idle-tiny', 'a template or a shell changes its line', `cat <<E\n${edited('  bind :8443', '  timeout client 9s # \\$1')}E\n`],
+])('lists haproxy/%s, because %s', async (rule, reason, text) => {
+  const { out, err } = await doctor(folderWith({ lb: text }), '.', '--diff')
+  expect([out, err]).toEqual(['', expect.stringContaining(`haproxy/${rule}: ${reason}`)])
+})
+
+it('leaves out what is silenced, and names the folder for files outside of this one', async () => {
+  const other = folderWith({ 'haproxy.cfg': careless })
+  const { patch } = await asJson(folderWith({}), other, '--diff', '--ignore', 'haproxy/idle-tiny')
+  expect(patch.text).not.toContain('+  timeout')
+  execFileSync('patch', ['-p1', '-d', patch.folder], { input: patch.text })
+  expect(readFileSync(join(other, 'haproxy.cfg'), 'utf8')).toContain('option redispatch 1')
+})
