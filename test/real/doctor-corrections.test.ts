@@ -40,7 +40,7 @@ backend apiservers
   «|option tcp-check|option ssl-hello-chk|option httpchk GET /healthz|option httpchk GET /readyz\n  option ssl-hello-chk»
   «|default-server inter 10s  fall 2 maxconn 250 slowstart 60s|default-server check-ssl verify none»
   server a 192.0.2.1:6443 «check|check inter 5s fall 3|check send-proxy # first|»
-  «server b 192.0.2.2:6443 check|server b 192.0.2.2:6443 check check-ssl verify none»
+  «server b 192.0.2.2:6443 check|server b 192.0.2.2:6443 check check-ssl verify none|»
   «server c 192.0.2.3:6443 check|server c 192.0.2.3:6443 check weight 5|»
 «|listen stats\n  bind :9000\n  mode http\n  stats uri /\n  stats admin if TRUE»
 `

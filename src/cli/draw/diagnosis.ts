@@ -22,6 +22,9 @@ const grouped = (findings: readonly Finding[]): Finding[][] => {
   return [...groups.values()]
 }
 
+/** A command stays on one line, so that it can be copied. */
+const unbroken = (text: string): string => text.replace(/`[^`]*`/g, (command) => command.replaceAll(' ', '\0'))
+
 const findingLines = (group: readonly Finding[], paint: Palette, columns: number): string[] => {
   const [first] = group
   if (!first) return []
@@ -32,7 +35,7 @@ const findingLines = (group: readonly Finding[], paint: Palette, columns: number
   const indent = correction.reduce((least, line) => Math.min(least, Math.max(0, line.search(/\S/))), 80)
   const corrected = correction.flatMap((line) =>
     /^\s*# /.test(line)
-      ? wrap(line.trim().slice(2), Math.max(30, columns - 13)).map((part) => `# ${part}`)
+      ? wrap(unbroken(line.trim().slice(2)), Math.max(30, columns - 13)).map((part) => `# ${part.replaceAll('\0', ' ')}`)
       : paint.green(line.slice(indent)),
   )
   return [

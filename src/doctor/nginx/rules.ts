@@ -36,6 +36,9 @@ const withSetting = (home: Located, { server }: ServedRoute, name: string, value
 
 const hasSeveral = ({ summary }: Route): boolean => summary.servers.length > 1 || !summary.listsAllServers
 
+/** A proxy with one server on another machine is told to add more. */
+const needsSeveral = (route: Route): boolean => hasSeveral(route) || !isLoopback(route.summary.servers[0]?.address ?? '')
+
 const unless = ({ mayInherit }: Route): string => (mayInherit ? ', unless another file sets it' : '')
 
 const broken: Rule = {
@@ -75,7 +78,7 @@ const connectTimeout = serverRule(
   },
   (route) => {
     const { connectMs } = route.summary
-    if (!(connectMs >= longConnectMs) || (!hasSeveral(route) && isLoopback(route.summary.servers[0]?.address ?? ''))) return undefined
+    if (!(connectMs >= longConnectMs) || !needsSeveral(route)) return undefined
     const line = settingOf(route, 'proxy_connect_timeout')
     const [home, wait] = [line ?? route.server, connectWaitMs(connectMs, 1)]
     return {
@@ -97,7 +100,7 @@ const noRedispatch = serverRule(
   (route) => {
     const next = settingOf(route, 'proxy_next_upstream')
     const line = next?.values[0] === 'off' ? next : settingOf(route, 'proxy_next_upstream_tries')
-    if (route.summary.redispatch || !line || !hasSeveral(route)) return undefined
+    if (route.summary.redispatch || !line || !needsSeveral(route)) return undefined
     return {
       at: line.at,
       message: `${line.name} ${line.values[0]} keeps nginx from trying another server.`,

@@ -95,7 +95,7 @@ const noRedispatch = backendRule(
   },
   (backend) => {
     const { section, summary } = backend
-    if (summary.redispatch || !hasSeveral(backend)) return undefined
+    if (summary.redispatch || backend.servers.length === 0) return undefined
     const check = slowestCheck(backend)
     const failed = check && backendFailedMs(check)
     const edits = editsOf(section)
@@ -104,7 +104,7 @@ const noRedispatch = backendRule(
       message: `${section.name} does not repeat a failed connection attempt with another server.`,
       consequence: `If an API server ends, its share of the new connections fails ${failed ? `for ${spanText(failed)}` : 'until it is back'}.`,
       // A longer outage belongs to the finding about the check.
-      outages: failed && failed.highMs < seriousOutageMs ? [{ fault: 'apiserver-kill', span: failed }] : [],
+      outages: failed && hasSeveral(backend) && failed.highMs < seriousOutageMs ? [{ fault: 'apiserver-kill', span: failed }] : [],
       correction: [
         ...edits.addAfter(section, 'option redispatch 1'),
         ...[...ownLines(section, 'option', 'redispatch'), ...ownLines(section, 'no', 'option', 'redispatch')].flatMap(edits.remove),
@@ -124,7 +124,7 @@ const sessionsKept = backendRule(
   },
   (backend) => {
     const { section, summary, servers } = backend
-    if (summary.closesSessions || !hasSeveral(backend) || !servers[0]) return undefined
+    if (summary.closesSessions || !servers[0]) return undefined
     return {
       at: servers[0].line.at,
       message: `The connections to a server of ${section.name} stay open when it is marked as down.`,
