@@ -17,6 +17,9 @@ export const templateEnding = /\.(j2|jinja2?|tpl|tmpl|template|erb)$/
 
 const namesOf = (path: string): string[] => posix.normalize(path).replace(templateEnding, '').split('/').reverse()
 
+/** Ansible and Chef keep the files of one program in two folders. */
+const roleOf = (folder: string): string => folder.replace(/(^|\/)templates$/, '$1files')
+
 /** How many lines apart two parts of one file begin. */
 const distance = ({ origin: a }: SourceFile, { origin: b }: SourceFile): number =>
   a && b && a.path === b.path ? Math.abs(a.line - b.line) : Number.POSITIVE_INFINITY
@@ -40,7 +43,7 @@ export const findFiles = (files: readonly SourceFile[], pattern: string, from: S
     const names = namesOf(file.path)
     if (names.length === exact.length && commonEnd(exact, names) === exact.length) return { file, score: Number.POSITIVE_INFINITY }
     const common = file === from ? 0 : commonEnd(wanted, names)
-    const isBeside = posix.dirname(file.path) === folder || Number.isFinite(distance(file, from))
+    const isBeside = roleOf(posix.dirname(file.path)) === roleOf(folder) || Number.isFinite(distance(file, from))
     if (common === 1 && (isPattern || !isBeside)) return { file, score: 0 }
     return { file, score: common === 0 ? 0 : common + (file.path.startsWith(`${folder}/`) ? 0.5 : 0) }
   })

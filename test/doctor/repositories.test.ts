@@ -169,6 +169,21 @@ describe('an error', () => {
   })
 })
 
+describe('in a repository', () => {
+  it('a proxy without a virtual IP is a warning', async () => {
+    const files = { 'README.md': 'A cluster', 'lb/haproxy.cfg': haproxy(), 'scripts/a.sh': '' }
+    expect(await found(files)).toEqual(['warning keepalived/one-balancer lb/haproxy.cfg:13'])
+    expect(await found({ ...files, 'scripts/a.sh': 'apt install keepalived' })).toEqual([])
+  })
+
+  it('the script of a role is found in its other folder', async () => {
+    const conf = keepalivedConf({ script: ['script /etc/keepalived/check.sh'] })
+    expect(await found({ 'lb/templates/keepalived.conf.j2': conf, 'lb/files/check.sh': 'pidof haproxy' })).toEqual([
+      'error keepalived/process-check lb/templates/keepalived.conf.j2:6',
+    ])
+  })
+})
+
 describe('the habits of guides', () => {
   const page = (bind: string, login: string): string =>
     `${haproxy()}listen stats\n  bind ${bind}\n  mode http\n  stats uri /\n  stats auth ${login}\n`

@@ -1,8 +1,10 @@
 import { parseAddress } from '../../base/ipv4.js'
 import type { SurveyedHost } from '../../model/survey.js'
 import { editsOf, firstConfirm } from '../correction.js'
+import type { Mistake } from '../finding.js'
 import { isLoopback } from '../formats/url.js'
 import type { Rule, Site } from '../program.js'
+import { apiProxiesIn } from '../proxy/api-proxies.js'
 import type { ApiProxy, ProxyListener } from '../proxy/summary.js'
 import { apiBalancersOf, at, type Balancer, balancersOf, proxiesOn } from './balancers.js'
 import { lastOf } from './blocks.js'
@@ -128,15 +130,37 @@ const loop: Rule = {
 
 /** A file that doctor cannot read as such may still move the address. */
 const virtualIpElsewhere = ({ survey }: Site): boolean =>
-  survey.hosts.some(({ live, files }) => !live && files.some(({ text }) => /keepalived|kube-vip|IPaddr2/.test(text)))
+  survey.hosts.some(({ live, files }) => !live && files.some(({ text }) => /keepalived|vrrp_instance|kube-vip|IPaddr2/i.test(text)))
+
+const serves = ({ listeners }: ApiProxy): boolean => listeners.some(({ address }) => address !== undefined && !isLoopback(address))
+const secondBalancer = ['# Run the same proxy on a second machine, and keepalived with a virtual IP on both.']
+
+/** The folders of a repository are no hosts, and one file can be for several. */
+const inRepository = (site: Site): Mistake[] =>
+  (virtualIpElsewhere(site) ? [] : apiProxiesIn(site))
+    .filter(({ proxy }) => !proxy.listeners.every(({ address }) => address && isLoopback(address)))
+    .slice(0, 1)
+    .map(({ file, proxy }) => ({
+      host: file.host,
+      at: proxy.at,
+      message: 'No file of this repository moves the address of the proxy to another machine.',
+      consequence: 'Unless something else does, the API is down for as long as the machine of the proxy is.',
+      correction: secondBalancer,
+    }))
 
 const oneBalancer: Rule = {
   id: 'keepalived/one-balancer',
   title: 'There is only one load balancer',
   explanation:
-    'Several API servers behind one proxy are as available as that proxy. This rule needs the hosts of a cluster, or a folder for each ' +
-    'of them. It cannot see whether two balancers are virtual machines on one computer.',
+    'Several API servers behind one proxy are as available as that proxy. This rule needs the hosts of a cluster, a folder for each ' +
+    'of them, or a repository with a README, where it is a warning. It cannot see whether two balancers are virtual machines on one computer.',
   *check(site) {
+    if (
+      site.survey.hosts.some(({ files }) =>
+        files.some(({ path, isFound }) => isFound && /(^|\/)readme[^/]*$/i.test(path.replace(/\/<.*/, ''))),
+      )
+    )
+      return yield* inRepository(site)
     const hosts = site.survey.hosts.filter(({ name }) => name !== '')
     const { unreached = [], unexamined } = site.survey
     const mayHaveMore =
@@ -151,7 +175,6 @@ const oneBalancer: Rule = {
           correction: ['# Give doctor the other balancers too, or add one with the same instance and a lower priority.'],
         }
     if (balancersOf(site).length > 0 || virtualIpElsewhere(site)) return
-    const serves = ({ listeners }: ApiProxy): boolean => listeners.some(({ address }) => address !== undefined && !isLoopback(address))
     const [only, ...others] = hosts.flatMap((host) =>
       proxiesOn(site, host.name)
         .filter(serves)
@@ -165,7 +188,7 @@ const oneBalancer: Rule = {
       message: `${only.host.name} is the only host with a proxy for the API, and there is no virtual IP.`,
       consequence: `If ${only.host.name} fails, the API is down until it is repaired.`,
       outages: ['holder-power', 'proxy-stop', 'proxy-freeze'].map((fault) => ({ fault, span: 'until repaired' })),
-      correction: ['# Run the same proxy on a second machine, and keepalived with a virtual IP on both.'],
+      correction: secondBalancer,
     }
   },
 }

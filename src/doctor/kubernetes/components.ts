@@ -34,7 +34,11 @@ opened, and since 1.24 the API server rejects the flag.`,
     for (const start of startsOf(site, 'kube-apiserver')) {
       const address = known(start.flags.get('insecure-bind-address') ?? start.flags.get('address'))
       const port = start.flags.get('insecure-port') ?? start.flags.get('port')
-      if (!address || isLoopback(address.value) || (port ? !(Number(port.value) > 0) : !start.isComplete && start.form !== 'environment'))
+      if (
+        !address ||
+        isLoopback(address.value) ||
+        (port ? !(Number(port.value) > 0) : !start.isComplete && start.form !== 'environment' && address.file === start.file)
+      )
         continue
       yield {
         ...placeOfSetting(address),

@@ -21,8 +21,8 @@ that path would look better than it is.`,
     title: 'Nothing was examined',
     message: 'doctor found no configuration that it can examine',
     remedy: 'name files of haproxy, nginx, keepalived, Corosync, Pacemaker, etcd, systemd or kubeadm, static pod manifests or kubeconfigs',
-    explain: `The output names each file with the reason. doctor recognises files by their content and name. For a template, examine the
-file that is made from it.`,
+    explain: `The output names each file with the reason. doctor recognises files by their content and name. A file does not count if a template
+hides a part of it, or if no backend was recognised as the API. Then examine the file that is made from the template, or add --api-backend NAME.`,
     exit: 2,
   },
   'Q8004 unknown-doctor-rule': {
