@@ -1,11 +1,11 @@
 import { connectWaitMs } from '../../config/outage/api-server.js'
+import { editsOf, type Located } from '../correction.js'
 import { type Mistake, spanText } from '../finding.js'
 import { isLoopback } from '../formats/url.js'
 import type { Rule, Site, SourceFile } from '../program.js'
-import { editsOf, type Located } from '../proxy/correction.js'
 import { insecurePort } from '../proxy/insecure-port.js'
 import { servingInsecurePort } from '../proxy/recognise-api.js'
-import { refusalMistake, ruleForEach } from '../proxy/rule.js'
+import { confirmNames, refusalMistake, ruleForEach } from '../proxy/rule.js'
 import { idleRules, longConnectMs, seconds } from '../proxy/timeouts.js'
 import { apiRoutesOf, cluesOf, endsTls, type Route, routesOf, settingOf } from './api-streams.js'
 import { allIn, blocksNamed, named } from './config.js'
@@ -35,6 +35,9 @@ const withSetting = (home: Located, { server }: ServedRoute, name: string, value
 }
 
 const hasSeveral = ({ summary }: Route): boolean => summary.servers.length > 1 || !summary.listsAllServers
+
+/** A proxy with one server on another machine is told to add more. */
+const needsSeveral = (route: Route): boolean => hasSeveral(route) || !isLoopback(route.summary.servers[0]?.address ?? '')
 
 const unless = ({ mayInherit }: Route): string => (mayInherit ? ', unless another file sets it' : '')
 
@@ -75,7 +78,7 @@ const connectTimeout = serverRule(
   },
   (route) => {
     const { connectMs } = route.summary
-    if (!(connectMs >= longConnectMs) || (!hasSeveral(route) && isLoopback(route.summary.servers[0]?.address ?? ''))) return undefined
+    if (!(connectMs >= longConnectMs) || !needsSeveral(route)) return undefined
     const line = settingOf(route, 'proxy_connect_timeout')
     const [home, wait] = [line ?? route.server, connectWaitMs(connectMs, 1)]
     return {
@@ -97,7 +100,7 @@ const noRedispatch = serverRule(
   (route) => {
     const next = settingOf(route, 'proxy_next_upstream')
     const line = next?.values[0] === 'off' ? next : settingOf(route, 'proxy_next_upstream_tries')
-    if (route.summary.redispatch || !line || !hasSeveral(route)) return undefined
+    if (route.summary.redispatch || !line || !needsSeveral(route)) return undefined
     return {
       at: line.at,
       message: `${line.name} ${line.values[0]} keeps nginx from trying another server.`,
@@ -133,7 +136,14 @@ const httpMode: Rule = {
         at,
         message: 'nginx ends the TLS connections of the clients of the API.',
         consequence: 'Client certificates do not reach the API server, so kubelets and kubeadm cannot use this address.',
-        correction: ['# Use this, with the upstream, in a block stream:', 'server {', '  listen PORT;', '  proxy_pass UPSTREAM;', '}'],
+        correction: [
+          confirmNames,
+          '# Use this, with the upstream, in a block stream:',
+          'server {',
+          '  listen PORT;',
+          '  proxy_pass UPSTREAM;',
+          '}',
+        ],
       }))
     }),
 }
@@ -149,7 +159,7 @@ const insecure: Rule = {
           host: file.host,
           at,
           ...insecurePort.mistake(backend),
-          correction: [`# Remove the upstream ${backend} and the server that uses it.`],
+          correction: [insecurePort.confirmUnused, `# Remove the upstream ${backend} and the server that uses it.`],
         })),
     ),
 }
