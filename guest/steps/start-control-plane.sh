@@ -21,5 +21,7 @@ for path in $kubelet_files; do
   [ "${path##*/}" != kubeadm-flags.env ] || sed -i 's/ --pod-infra-container-image=[^ "]*//' "$path" || exit 1
 done
 for path in $manifests $kubelet_files; do
+  # kubeadm writes this one from 1.34 on.
+  [ -e "$path" ] || [ "${path##*/}" != instance-config.yaml ] || continue
   install -D -m 600 "$path" "$records$path.new" && mv "$records$path.new" "$records$path" || exit 1
 done
