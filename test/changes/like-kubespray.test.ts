@@ -23,7 +23,6 @@ beforeAll(async () => {
 it('doctor examines all of it, and knows that it needs no common address', async () => {
   const { out, err } = await run(['doctor', '--ssh', 'root@cp-1', '-o', 'json'])
   const { findings, unexamined } = JSON.parse(out)
-  console.log(out)
   expect(unexamined, err).toEqual([])
   expect(findings.filter(({ severity }) => severity === 'error').map(({ rule }) => rule)).toEqual([])
 })
@@ -43,7 +42,6 @@ it('is drilled, and keeps its files', async () => {
   const faults = ['etcd-leader-kill', 'apiserver-kill', 'control-plane-isolated']
   const { exit, out, err } = await run(['drill', 'shop', '--only', faults.join(), '--yes', 'shop', '-o', 'json'])
   expect([0, 4], err).toContain(exit)
-  console.log(err)
   expectProven(JSON.parse(out), faults)
   await awaitPods(owner)
   expect(await filesOfHosts()).toEqual(files)

@@ -54,8 +54,8 @@ describe.each([await pluginOf('cilium'), await pluginOf('flannel')])('$name', ({
 
   it('is installed by apply', async () => {
     for (const { archive, reference } of images) await ok('image', 'load', '--file', file, archive, '--name', reference)
-    await ok('apply', file)
-    const { checks } = JSON.parse((await ok('check', file, '-o', 'json')).out)
+    const { checks } = JSON.parse((await ok('apply', file, '-o', 'json')).out)
+    await ok('check', file)
     expect(checks.map(({ id }) => id)).toContain('workload/names')
     expect(JSON.parse((await ok('apply', file, '-o', 'json')).out)).toMatchObject({ changed: 0 })
   })

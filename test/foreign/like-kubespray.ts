@@ -77,7 +77,7 @@ export const buildLikeKubespray = async (on: Hosts): Promise<void> => {
     on.hosts.map(async (host) => {
       await setUpNode(on, host.name)
       // kubeadm before 1.31 uses crictl to pull images, which these machines have.
-      await on.sh(host.name, 'ln -s /bin/true /usr/bin/crictl')
+      await on.sh(host.name, 'ln -s /bin/true /usr/bin/crictl; mkdir -p /etc/kubernetes/ssl; ln -s ssl /etc/kubernetes/pki')
       if (!planes.includes(host)) return
       await copyFile(join(await on.release.etcd(), 'etcd'), join(on.lab.paths.machine(host.name).root, 'usr/local/bin/etcd'))
       await put(on, host.name, { ...etcdFiles(host, planes), '/root/ssl': archive })
@@ -98,7 +98,7 @@ export const buildLikeKubespray = async (on: Hosts): Promise<void> => {
     if (host.name !== 'cp-1') await on.sh(host.name, `${joins.at(planes.includes(host) ? 0 : -1)} ${anyway}`)
     await on.sh(
       host.name,
-      `cd /etc/kubernetes; [ -e pki ] || ln -s ssl pki; ${toLoopback} -i *.conf; cp /var/lib/kubelet/config.yaml kubelet-config.yaml
+      `cd /etc/kubernetes; ${toLoopback} -i *.conf; cp /var/lib/kubelet/config.yaml kubelet-config.yaml
       echo KUBELET_EXTRA_ARGS=--config=/etc/kubernetes/kubelet-config.yaml > /etc/default/kubelet; systemctl restart kubelet`,
     )
   }
