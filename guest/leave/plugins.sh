@@ -48,7 +48,8 @@ remove_flannel() {
 
 # A flannel that still runs is a service of the owner.
 remove_plugins() {
-  [ ! -e /opt/cni/bin/cilium-cni ] || { remove_chains '(OLD_)?CILIUM_'; remove_cilium; }
-  [ ! -e /opt/cni/bin/flannel ] || systemctl is-active --quiet flanneld.service || { remove_chains FLANNEL-; remove_flannel; }
-  remove_chains KUBE-
+  chains=KUBE-
+  [ ! -e /opt/cni/bin/cilium-cni ] || { chains="$chains|(OLD_)?CILIUM_"; remove_cilium; }
+  [ ! -e /opt/cni/bin/flannel ] || systemctl is-active --quiet flanneld.service || { chains="$chains|FLANNEL-"; remove_flannel; }
+  remove_chains "$chains"
 }

@@ -1,7 +1,7 @@
 import { type Mapping, mergeDeeply } from '../base/merge.js'
+import { oldestKubeletMinor } from '../config/kubelet-versions.js'
 import { ownedByKubelet, withoutOwned } from '../config/owned-fields.js'
 import { hardenedKubelet } from '../features/hardening/render/profile.js'
-import { oldestKubeletMinor } from '../features/takeover/model.js'
 import { keptKubelet } from '../features/takeover/render.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { cloudKubelet } from './cloud.js'

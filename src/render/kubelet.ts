@@ -1,6 +1,6 @@
 import { duration, wholeSeconds } from '../base/duration.js'
 import { addressAt } from '../base/ipv4.js'
-import { limitsBackOff, oldestKubeletMinor } from '../features/takeover/model.js'
+import { limitsBackOff, oldestKubeletMinor } from '../config/kubelet-versions.js'
 import type { Cluster } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
 import type { RenderOptions } from './options.js'

@@ -73,6 +73,7 @@ const valueFor = ({ choices, kind, default: usual }: FlagSpec): string => {
 const cwd = mkdtempSync(join(tmpdir(), 'quorate-flags-'))
 // For doctor, whose argument must exist.
 writeFileSync(join(cwd, 'x'), '')
+writeFileSync(join(cwd, 'lb.cfg'), 'listen given\n  bind :1\n  clitimeout 1h\n  server a 192.0.2.1:1\n')
 afterAll(() => rmSync(cwd, { recursive: true }))
 
 /** Different in each run. */
@@ -101,6 +102,9 @@ const needed: Record<string, readonly string[]> = {
   'adopt --name': ['--observe'],
   'doctor --ssh': ['x'],
   'doctor --ignore': ['x'],
+  'doctor --api-backend': ['lb.cfg'],
+  'doctor --diff': ['x'],
+  'doctor --fail-on': ['lb.cfg'],
   'doctor --output': ['x'],
   'doctor --context': ['--kubeconfig', 'x'],
   'doctor --identity': ['--ssh', 'x'],

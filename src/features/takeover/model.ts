@@ -1,5 +1,4 @@
 import { overlaps, parseCidr } from '../../base/ipv4.js'
-import { firstCurrentMinor, parseVersion } from '../../config/versions.js'
 import { type Cluster, type MachineSpec, sameMachine } from '../../model/cluster.js'
 import { hasKubeProxy } from '../../model/node.js'
 
@@ -22,10 +21,3 @@ export const keepsPrograms = (cluster: Cluster): boolean =>
 /** The machines that get quorate's containerd and kubelet in a change. */
 export const releasedMachines = (running: Cluster, wanted: Cluster): MachineSpec[] =>
   wanted.machines.filter((machine) => !machine.keep && keptMachines(running).some((one) => sameMachine(one, machine)))
-
-/** The minor version of the oldest kubelet. */
-export const oldestKubeletMinor = ({ kubernetesVersion, machines }: Cluster): number =>
-  Math.min(...[kubernetesVersion, ...machines.flatMap(({ keep }) => keep?.kubeletVersion ?? [])].map((one) => parseVersion(one).minor))
-
-/** Whether all kubelets get a limit for the pause between restarts. Kubernetes 1.31 does not know it, and a cluster can return from 1.32. */
-export const limitsBackOff = (cluster: Cluster): boolean => oldestKubeletMinor(cluster) >= firstCurrentMinor

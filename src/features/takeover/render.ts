@@ -1,9 +1,9 @@
 import { imageOfProgram, versionOfProgram } from '../../bundle/pins.js'
 import { etcdMinorOf, etcdPartOf } from '../../config/etcd-versions.js'
+import { limitsBackOff } from '../../config/kubelet-versions.js'
 import { type Cluster, entriesOf, type MachineSpec } from '../../model/cluster.js'
 import { apiServerPort, isColocated } from '../../render/endpoint.js'
 import type { KubeletPart } from '../../render/kubelet-parts.js'
-import { limitsBackOff } from './model.js'
 
 /** Without files for its serving certificate, the kubelet continues with the one that it has signed itself, or has requested. */
 export const keptKubelet = (cluster: Cluster, { keep, roles }: MachineSpec): KubeletPart =>
