@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../schema/cluster-v1alpha1.json
 #
 # Cilium as the network plugin, and instead of kube-proxy (https://docs.cilium.io/en/stable/network/kubernetes/kubeproxy-free/).
-# Not tried: the values follow the documentation of the project. It needs helm on this computer, and hosts that can pull images.
+# It needs helm on this computer, and hosts that can pull images.
 # Choose a version of the chart that supports your version of Kubernetes.
 #
 #   quorate apply examples/cilium.yaml
@@ -23,7 +23,7 @@ spec:
         namespace: kube-system
         repository: https://helm.cilium.io/
         chart: cilium
-        version: 1.19.5
+        version: 1.19.11
         values:
           kubeProxyReplacement: true
           # The endpoint. The Service kubernetes works only after Cilium has started.

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../schema/cluster-v1alpha1.json
 #
 # flannel as the network plugin (https://github.com/flannel-io/flannel#deploying-flannel-with-helm).
-# Not tried: the values follow the documentation of the project. It needs helm on this computer, and hosts that can pull images.
+# It needs helm on this computer, and hosts that can pull images.
 # Choose a version of the chart that supports your version of Kubernetes.
 #
 #   quorate apply examples/flannel.yaml
@@ -22,7 +22,7 @@ spec:
         namespace: kube-system
         repository: https://flannel-io.github.io/flannel/
         chart: flannel
-        version: v0.27.4
+        version: v0.28.11
         values:
           # The same as podSubnet.
           podCidr: 10.244.0.0/16

@@ -371,7 +371,7 @@ describe('a cluster with Pacemaker', () => {
 describe('what a cluster file cannot express', () => {
   it('is named all at once, without secrets', () => {
     const it = kubeadmCluster(3)
-    it.node('w-1').status.nodeInfo = { kubeletVersion: 'v1.33.5', containerRuntimeVersion: 'cri-o://1.33.0' }
+    it.node('w-1').status.nodeInfo = { kubeletVersion: 'v1.30.5', containerRuntimeVersion: 'cri-o://1.33.0' }
     it.host('cp-3').live.digests['/etc/kubernetes/pki/sa.pub'] = 'other'
     it.replaceFlag('kube-apiserver', 'secure-port', '8443', 'cp-1')
     it.replaceFlag('kube-scheduler', 'v', '5', 'cp-2')
@@ -390,7 +390,7 @@ describe('what a cluster file cannot express', () => {
     const found = refusals(it.survey)
     for (const expected of [
       /^w-1: .*CRI-O/,
-      /^w-1: .*v1\.33\.5/,
+      /^w-1: .*v1\.30\.5/,
       /^cp-3: sa\.pub/,
       /^cp-1: .*--secure-port=8443/,
       /^cp-2: kube-scheduler differs from that on cp-1 in --v/,
@@ -419,12 +419,12 @@ describe('what a cluster file cannot express', () => {
 
   it('includes other versions, IPv6 and unknown pod subnets', () => {
     const it = kubeadmCluster()
-    it.survey.api.version = 'v1.31.4'
+    it.survey.api.version = 'v1.30.4'
     it.replaceFlag('kube-apiserver', 'service-cluster-ip-range', '10.96.0.0/12,fd00::/112')
     it.replaceFlag('kube-controller-manager', 'cluster-cidr')
     it.survey.api.configMaps['kubeadm-config'].ClusterConfiguration = 'networking: {}'
     it.editProxy((config) => Object.assign(config, { clusterCIDR: '' }))
-    expect(refusals(it.survey).join('\n')).toMatch(/Kubernetes v1\.31\.4.*no program names the podSubnet.*fd00::/s)
+    expect(refusals(it.survey).join('\n')).toMatch(/Kubernetes v1\.30\.4.*no program names the podSubnet.*fd00::/s)
   })
 
   it.each([

@@ -1,3 +1,4 @@
+import { problemError } from '../../model/problem.js'
 import { defineCommand } from '../command.js'
 import { duration } from '../duration.js'
 import { outputFlag, printStructured } from '../output/format.js'
@@ -19,9 +20,10 @@ export const bundleBuild = defineCommand({
     { flags: '--from <folder>', about: 'Take the programs of Kubernetes from this folder, for a version that is not pinned' },
     {
       flags: '--with <add-on>',
-      about: 'Include an add-on or another etcd: metallb, metrics-server, local-path, network-policies, etcd-3.7. Can be repeated',
+      about:
+        'Include an add-on or another etcd: metallb, metrics-server, local-path, network-policies, etcd-3.5, etcd-3.7. Can be repeated',
       kind: 'list',
-      choices: ['metallb', 'metrics-server', 'local-path', 'network-policies', 'etcd-3.7'],
+      choices: ['metallb', 'metrics-server', 'local-path', 'network-policies', 'etcd-3.5', 'etcd-3.7'],
     },
     outputFlag(['text', 'json', 'yaml', 'events'], 'The result'),
   ],
@@ -38,11 +40,14 @@ export const bundleBuild = defineCommand({
     const { output, from } = given.flags
     const source = given.flags.source as 'auto' | 'modules' | 'releases'
     const version = versionGiven(given.args[0])
+    const optional = [...new Set(given.flags.with as string[] | undefined)]
+    if (optional.filter((name) => name.startsWith('etcd-')).length > 1)
+      throw problemError('invalid-usage', { command: 'bundle build', what: 'a bundle has one etcd', remedy: 'build one bundle for each' })
     const options = {
       signal: context.signal,
       source,
       ...(version ? { version } : {}),
-      ...(given.flags.with ? { optional: [...new Set(given.flags.with as string[])] } : {}),
+      ...(given.flags.with ? { optional } : {}),
       ...(from === undefined ? {} : { folder: String(from) }),
     }
     const result = await withProgress('bundle build', context, output, ({ emit }) => bundle.build({ ...options, emit }))
