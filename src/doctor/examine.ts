@@ -4,6 +4,7 @@ import type { Survey } from '../model/survey.js'
 import { unpacked, withOuterPaths } from './embedded/unpack.js'
 import { doubtsIn } from './evidence.js'
 import { type Finding, longestOutageMs, type Mistake, severityOf } from './finding.js'
+import { linesOf } from './formats/setting.js'
 import { gapsIn, leftOverIn } from './left-over.js'
 import { printable } from './printable.js'
 import type { SourceFile } from './program.js'
@@ -117,19 +118,18 @@ export const examination = (survey: Survey, ignore: readonly string[] = [], apiB
   const hide = redactionFor([...new Set([...site.recognised].map((file) => (file.origin ?? file).text))])
   const files = new Map(site.files.map((file) => [`${file.host ?? ''}\0${file.path}`, file]))
   const fileAt = (host: string | undefined, path: string): SourceFile | undefined => files.get(`${host ?? ''}\0${path}`)
-  const linesOf = once((text: string) => text.replace(/^\uFEFF/, '').split('\n'))
   const commentsOf = once(ignoredIn)
   const doubtOf = doubtsIn(site)
   const judged = mistakes
     .map(({ rule, mistake: reported }): Judged => {
       const file = reported.at && fileAt(reported.host, reported.at.file)
       const mistake = file && severityOf(reported) === 'error' ? { ...reported, doubt: doubtOf(reported, file) } : reported
-      const { text = '', path = '' } = file?.origin ?? file ?? {}
-      const at = mistake.at && { file: path || mistake.at.file, line: mistake.at.line }
+      const written = file?.origin ?? file
+      const at = mistake.at && { file: written?.path ?? mistake.at.file, line: mistake.at.line }
       return {
         mistake,
-        finding: presented(rule, mistake, file && at && linesOf(text)[at.line - 1], hide),
-        isSilenced: [...ignore, ...commentsOf(text)].some((pattern) => silences(pattern, { rule, host: mistake.host, at })),
+        finding: presented(rule, mistake, written && at && linesOf(written)[at.line - 1], hide),
+        isSilenced: [...ignore, ...commentsOf(written?.text ?? '')].some((pattern) => silences(pattern, { rule, host: mistake.host, at })),
       }
     })
     .sort((a, b) => bySeriousness(a.finding, b.finding))
