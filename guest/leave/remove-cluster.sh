@@ -144,11 +144,12 @@ if ! systemctl is-active --quiet kubelet.service; then
   done
   # Of flannel, and of pods that an earlier version of quorate started.
   ip link delete cni0 2>/dev/null
-  remove_plugins
 fi
 
 # 5. Network.
 [ ! -x /usr/local/libexec/quorate/firewall ] || /usr/local/libexec/quorate/firewall close
+# Only now, because a table with rules of that firewall would seem to be in use.
+[ -z "$folders" ] || remove_plugins
 nft list tables 2>/dev/null | grep -E " ($tables)$" | while read -r _ family name; do nft delete table "$family" "$name"; done
 ip -4 route flush proto 114 2>/dev/null
 entry=$(sed -n 's/^API_ADDRESS=//p' /etc/quorate/network 2>/dev/null)
