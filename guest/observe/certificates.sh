@@ -14,7 +14,8 @@ in_use() {
   esac
 }
 
-find /etc/kubernetes/pki /etc/haproxy/ca.crt /var/lib/kubelet/pki/kubelet.crt /var/lib/kubelet/pki/kubelet-client-current.pem -name '*.crt' -o -name '*-current.pem' 2>/dev/null |
+# Kubespray makes pki a link.
+find /etc/kubernetes/pki/ /etc/haproxy/ca.crt /var/lib/kubelet/pki/kubelet.crt /var/lib/kubelet/pki/kubelet-client-current.pem -name '*.crt' -o -name '*-current.pem' 2>/dev/null |
   while read -r file; do
     in_use "$file" || continue
     echo "file $file"

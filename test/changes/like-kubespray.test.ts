@@ -42,7 +42,7 @@ it('is drilled, and keeps its files', async () => {
   const faults = ['etcd-leader-kill', 'apiserver-kill', 'control-plane-isolated']
   const { exit, out, err } = await run(['drill', 'shop', '--only', faults.join(), '--yes', 'shop', '-o', 'json'])
   expect([0, 4], err).toContain(exit)
-  expectProven(JSON.parse(out), faults)
+  expectProven(JSON.parse(out), faults, 'probe-path-cut')
   await awaitPods(owner)
   expect(await filesOfHosts()).toEqual(files)
 })
