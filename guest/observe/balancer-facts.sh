@@ -16,6 +16,7 @@ echo "unit $(state_of "$proxy")"
 # Before anything that may wait, so that all balancers report their addresses at the same moment.
 echo "ip $(ip -j -4 addr show)"
 (eval "$manager")
+sed 's/^/cut-off /' /run/quorate-reach/cut-off
 echo "config $(sha256sum < "$config")"
 echo stat
 [ -S "$socket" ] || exit 0

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Finds what keeps the kubelet or its pods from starting at the next boot. Runs over SSH before startup.sh, prints `boot TEXT` like it, and changes
-# nothing. Also prints `network BASE64 PATH` for the configuration that containerd uses for pods, and `plugin NAME` for each network plugin.
+# nothing. Also prints `network BASE64 PATH` for the configuration that containerd uses for pods, and `plugin NAME` for each network plugin, and
+# `abrupt` if a shutdown would not wait for the pods.
 # Requires the functions of kubelet-flags.sh.
 PATH=$PATH:/usr/local/bin
 exec 2>/dev/null
@@ -38,3 +39,6 @@ fi
 network=$(printf '%s\n' /etc/cni/net.d/* | grep -E '\.(conf|conflist|json)$' | LC_ALL=C sort | head -n 1)
 [ -z "$network" ] || echo "network $(base64 -w0 "$network") $network"
 for plugin in /opt/cni/bin/*; do [ ! -s "$plugin" ] || echo "plugin ${plugin##*/}"; done
+
+# With this lock of logind, the kubelet delays a shutdown until its pods have ended.
+grep -qsx WHO=kubelet /run/systemd/inhibit/*[0-9] || echo abrupt

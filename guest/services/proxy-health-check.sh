@@ -1,6 +1,6 @@
 #!/bin/bash
 # Written by quorate. Health check of the load balancer on this machine: exit status 0 while it works. When it fails, the virtual IP moves.
-# It checks only the load balancer itself, because a slow API server must not move the address.
+# It asks no API server, because a slow one must not move the address. It also fails while reach-watch finds this machine cut off.
 #
 # Started by keepalived once a second, with these arguments (vrrp_script in keepalived.conf):
 #   unit=haproxy      systemd unit of the load balancer
@@ -58,6 +58,7 @@ begin=$us failures=0
 for ((n = 0; n < probes; n++)); do
   # Counted from the beginning, so that the timeout of a failed probe does not delay the next one.
   wait_until $((begin + n * interval_ms * 1000))
+  [[ ! -e /run/quorate-reach/cut-off ]] || exit 1
   probe
   case $? in
     0) failures=0 ;;

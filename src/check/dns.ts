@@ -1,7 +1,7 @@
 import { nodes } from '../model/cluster.js'
 import { hasCoredns } from '../model/node.js'
 import type { PodFacts } from '../model/observed.js'
-import { dnsReplicasOf, dnsTolerations } from '../render/coredns.js'
+import { dnsPlaces, dnsReplicasOf, dnsTolerations } from '../render/coredns.js'
 import { broken, type Claim, defineClaim, held, listed, unseen, withNote } from './claim.js'
 import { replicasOf } from './replicas.js'
 import { withOwnConfiguration } from './requirements.js'
@@ -25,7 +25,7 @@ const replicas = defineClaim({
     // Replicas beyond those of the file are the business of the owner or an autoscaler.
     const declared = Math.min(cluster.observed ? (dnsScale ?? 1) : dnsReplicasOf(cluster), dnsScale ?? Number.POSITIVE_INFINITY)
     const tolerated = ['CriticalAddonsOnly', 'node-role.kubernetes.io/control-plane', ...dnsTolerations(cluster).map(({ key }) => key)]
-    const deployed = { pods: observed.pods.filter(isCoreDns), declared, places: nodes(cluster), tolerated }
+    const deployed = { pods: observed.pods.filter(isCoreDns), declared, places: dnsPlaces(cluster), tolerated }
     const { wanted, ready, machines, isSpread, late } = replicasOf(cluster, observed, deployed)
     if (ready < wanted) {
       const why = late[0] ? `; ${late[0].name}: ${late[0].reason ?? late[0].phase}` : ''

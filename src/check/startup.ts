@@ -1,6 +1,6 @@
 import type { Cluster } from '../model/cluster.js'
 import type { Live } from '../observe/live.js'
-import { type Claim, defineClaim, type Finding, fine, judgeAll, notSeen, wrong } from './claim.js'
+import { type Claim, defineClaim, type Finding, fine, judgeAll, listed, notSeen, withNote, wrong } from './claim.js'
 import { withOwnFiles } from './requirements.js'
 
 const findingsOf = (cluster: Cluster, { startup = [] }: Live, kind: 'boot' | 'stale'): Finding[] =>
@@ -11,6 +11,13 @@ const findingsOf = (cluster: Cluster, { startup = [] }: Live, kind: 'boot' | 'st
     return found.length > 0 ? wrong(name, found.join(', ')) : fine(name)
   })
 
+const abruptNote = ({ startup = [] }: Live): string | undefined => {
+  const names = startup.flatMap(({ machine, isAbrupt }) => (isAbrupt ? [machine] : []))
+  if (names.length === 0) return undefined
+  const needs = 'the kubelet needs systemd-logind and a shutdownGracePeriod. Until then, use quorate machine reboot'
+  return `no graceful node shutdown on ${listed(names)}, so a reboot fails requests to its pods: ${needs}`
+}
+
 const startup = defineClaim({
   id: 'machines/startup',
   claim: 'every machine has the units, files and images that it needs after a reboot',
@@ -18,7 +25,10 @@ const startup = defineClaim({
   advice: true,
   requires: [withOwnFiles],
   judge: (cluster, _observed, live) =>
-    judgeAll(findingsOf(cluster, live, 'boot'), 'machine-would-not-start', (all) => `on ${all.length} machines`),
+    withNote(
+      judgeAll(findingsOf(cluster, live, 'boot'), 'machine-would-not-start', (all) => `on ${all.length} machines`),
+      abruptNote(live),
+    ),
 })
 
 const current = defineClaim({

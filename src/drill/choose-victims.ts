@@ -19,6 +19,7 @@ export const chooseVictims = async (
   random: () => number,
   signal: AbortSignal,
 ): Promise<MachineSpec[]> => {
+  if (planned.machine !== undefined) return cluster.machines.filter(({ name }) => name === planned.machine)
   const find = async (): Promise<MachineSpec[] | undefined> => {
     const { machines } = findVictims(spec.victim, cluster, await measurement.roles(), random, planned.zone)
     return machines.length > 0 || spec.victim === 'nothing' || signal.aborted ? machines : undefined

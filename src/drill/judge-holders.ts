@@ -16,7 +16,7 @@ const joined = (intervals: readonly Interval[]): Interval[] => {
 
 /** What the samples of the machines say about the holders of the virtual IP. Undefined without one, or without a fault. */
 export const holdersOf = (
-  record: Pick<FaultRecord, 'mayHold' | 'owners' | 'moments' | 'oneHolder' | 'thawSeen' | 'splitExpected'>,
+  record: Pick<FaultRecord, 'mayHold' | 'owners' | 'moments' | 'oneHolder' | 'thawSeen' | 'splitExpected' | 'holderStays'>,
 ): VirtualIpResult | undefined => {
   const { mayHold, owners, oneHolder, thawSeen, splitExpected } = record
   const { brokenMs, healedMs, toMs, redundancyBackMs = 0 } = record.moments
@@ -25,8 +25,10 @@ export const holdersOf = (
   const endMs = oneHolder || thawSeen ? Math.max(toMs, redundancyBackMs) : toMs
   const held = ownership(owners, brokenMs, endMs)
   const possibleMs = (unseen: readonly Interval[]): number => ownership(joined([...owners, ...unseen]), brokenMs, endMs).splitMs
+  const holders = joined(owners).filter((one) => one.toMs > brokenMs && one.fromMs < endMs)
   return {
     ...held,
+    ...(record.holderStays ? { needlessMoves: Math.max(0, holders.length - 1) } : {}),
     ...(splitExpected ? { splitExpected } : {}),
     ...(oneHolder ? { possibleSplitMs: possibleMs(oneHolder.unseen) } : {}),
     ...(thawSeen && healedMs !== undefined ? { afterThawMs: ownership(owners, healedMs, endMs).splitMs } : {}),

@@ -63,7 +63,7 @@ export const judgeRun = async (directory: string, options: JudgeRunOptions): Pro
     const report = judged ?? unrecorded(planned, whyMissing(head))
     if (report.reasons.some((one) => one.kind === 'not-run')) missing++
     options.onFault?.(report)
-    const key = `${planned.id} ${planned.zone ?? ''}`
+    const key = `${planned.id} ${planned.zone ?? planned.machine ?? ''}`
     runs.set(key, [...(runs.get(key) ?? []), report])
   }
   const faults = [...runs.values()].map(mergeRepeats)

@@ -66,10 +66,11 @@ export const planDrill = (
   }
   const { faults, leftOut, risks, problems } = chooseFaults(cluster, lab, selection, kernels, { ...now, lasting })
   if (problems.length > 0) throw new AggregateError(problems.map((one) => new ProblemError(one)))
-  const round = (of: readonly FaultSpec[], n: number) =>
-    of.flatMap((spec) =>
-      (spec.victim === 'zone' ? (zone === undefined ? zones : [zone]) : [undefined]).map((where) => ({ spec, where, repeat: n })),
-    )
+  const placesOf = ({ victim }: FaultSpec): Pick<PlannedFault, 'zone' | 'machine'>[] => {
+    if (victim === 'zone') return (zone === undefined ? zones : [zone]).map((one) => ({ zone: one }))
+    return victim === 'each machine in turn' ? cluster.machines.map(({ name }) => ({ machine: name })) : [{}]
+  }
+  const round = (of: readonly FaultSpec[], n: number) => of.flatMap((spec) => placesOf(spec).map((where) => ({ spec, where, repeat: n })))
   const own = faults.filter((one) => one.control === undefined)
   const controls = (which: FaultSpec['control']): FaultSpec[] => faults.filter((one) => one.control === which)
   const order = [
@@ -83,11 +84,11 @@ export const planDrill = (
       planned: {
         n: i + 1,
         id: spec.id,
-        title: where === undefined ? spec.title : `${spec.title}: ${where}`,
+        title: [spec.title, ...Object.values(where)].join(': '),
         category: spec.category,
         ...(spec.control ? { control: spec.control } : {}),
-        role: where === undefined ? spec.victim : `zone ${where}`,
-        ...(where === undefined ? {} : { zone: where }),
+        role: where.zone === undefined ? (where.machine ?? spec.victim) : `zone ${where.zone}`,
+        ...where,
         predicted: predict(spec).headline,
         ...explanationsOf(spec, cluster),
         repeat: n,

@@ -10,7 +10,7 @@ import {
   withoutStoreMs,
 } from '../config/outage/api-server.js'
 import { controllersTakeoverMs, dnsPodLostMs, leaseTakeoverMs } from '../config/outage/cluster-parts.js'
-import { addressClaimedMs, addressMoveMs, managerLostMs, proxyKilledMs } from '../config/outage/entry.js'
+import { addressClaimedMs, addressMoveMs, holderCutOffMs, holderDeafMs, managerLostMs, proxyKilledMs } from '../config/outage/entry.js'
 import { etcdElectionMs, etcdHandOverMs } from '../config/outage/etcd.js'
 import { timingOf } from '../config/timing.js'
 import { seriousOutageMs } from '../doctor/finding.js'
@@ -19,6 +19,7 @@ import { proxyOf } from '../faults/what-is-lost.js'
 import { apiServerCount, type Cluster, etcdMachines, hasVirtualIp, podsUseBalancer, topologyOf, workers } from '../model/cluster.js'
 import { inTurn, nothing, type Span, slowestOf, span, unbounded } from '../model/span.js'
 import type { Timing } from '../model/timing.js'
+import { keepsDnsOnWorkers } from '../render/coredns.js'
 import type { Prediction } from '../report/drill-report.js'
 import { observedSpan } from './predict-observed.js'
 
@@ -104,7 +105,11 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
     case 'holder-lost':
       return colocated(cluster) ? slowestOf(moved, withElection(backendDetectMs(t))) : moved
     case 'holder-deaf':
-      return slowestOf(addressMoveMs(cluster, 'holderDeaf'), spanOf('holder-lost', cluster))
+      return slowestOf(holderDeafMs(cluster), spanOf('holder-lost', cluster))
+    case 'holder-cut-off':
+      return holderCutOffMs(cluster)
+    case 'servers-cut':
+      return nothing('the API is gone until the revert; running pods and the rules for Services do not need it')
     case 'address-claimed':
       return addressClaimedMs(cluster)
     case 'holder-stopped':
@@ -136,6 +141,8 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
       return workers(cluster).some((m) => m.roles.includes('control-plane'))
         ? unbounded('pods on the control planes are lost too, and without the API they stay in their Services')
         : nothing('the API is gone until the revert; running pods and the rules for Services do not need it')
+    case 'dns-without-api':
+      return keepsDnsOnWorkers(cluster) ? nothing('CoreDNS runs on workers') : unbounded('CoreDNS may run on a control plane')
     case 'overload':
       return unbounded('answers may be late until the revert, but connections must be accepted')
     case 'probe-path-cut':
@@ -167,7 +174,13 @@ const headlineOf = (spec: FaultSpec, cluster: Cluster): Prediction => {
   // A cut between two members of etcd also cuts the balancers on their machines.
   const cutsBalancers =
     spec.victim === 'etcd leader and a follower' && etcdMachines(cluster).filter(({ roles }) => roles.includes('balancer')).length > 1
-  const usual = slowestOf(spanOf(predicted, cluster), ...(cutsBalancers ? [managerLostMs(cluster, 'pair-cut')] : []))
+  // A balancer that hears no other one takes the address, too.
+  const deafensBalancer = spec.id === 'control-plane-deaf' && colocated(cluster)
+  const usual = slowestOf(
+    spanOf(predicted, cluster),
+    ...(cutsBalancers ? [managerLostMs(cluster, 'pair-cut')] : []),
+    ...(deafensBalancer ? [holderDeafMs(cluster)] : []),
+  )
   const repeats = predicted === 'vrrp-split' ? { repeats: true as const } : {}
   if (!cluster.observed) return { ...predictionOf(usual, expects.headline), ...repeats }
   const found = observedSpan(usual, spec, cluster, cluster.observed)

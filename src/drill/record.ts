@@ -35,6 +35,8 @@ export interface PlannedFault {
   /** Description of the role, with its zone if there is one. */
   role: string
   zone?: string
+  /** Set if the fault is drilled once for each machine. */
+  machine?: string
   predicted: Prediction
   /** What `quorate doctor` has found that would explain an outage. */
   findings?: Explanation[]
@@ -100,6 +102,8 @@ export interface FaultRecord {
   undoProof: Proof
   /** This fault intentionally creates two holders of the virtual IP. */
   splitExpected?: true
+  /** The virtual IP must stay on its machine. */
+  holderStays?: true
   /** The virtual IP must never have two holders. `unseen`: when a machine may have had it unnoticed. */
   oneHolder?: { unseen: Interval[] }
   /** `owners` has the addresses of the victim also for the time in which it was frozen, and for the first moments after that. */

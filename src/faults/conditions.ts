@@ -56,6 +56,11 @@ export const withZones: Condition = {
   otherwise: 'the cluster has only one zone',
 }
 
+export const withoutZones: Condition = {
+  holds: (cluster) => !withZones.holds(cluster) && cluster.machines.length > 1,
+  otherwise: 'the faults of zones take every machine in turn, or the cluster has only one',
+}
+
 /** A DNS name that the file has in place of an address. */
 export const dnsNameOf = ({ endpoint, machines }: Cluster): string | undefined =>
   endpoint.name ?? machines.find(({ hostName }) => hostName !== undefined)?.hostName

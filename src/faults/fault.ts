@@ -27,6 +27,7 @@ export type VictimRole =
   | 'one machine with CoreDNS'
   | 'every machine with CoreDNS'
   | 'zone'
+  | 'each machine in turn'
   | 'every machine'
 
 /** Input for the parameters of a script. */
@@ -83,6 +84,8 @@ export type PredictionKey =
   | 'etcd-follower-lost'
   | 'holder-lost'
   | 'holder-deaf'
+  | 'holder-cut-off'
+  | 'servers-cut'
   | 'holder-stopped'
   | 'address-claimed'
   | 'control-plane-lost'
@@ -93,6 +96,7 @@ export type PredictionKey =
   | 'dns-pod-lost'
   | 'cold-start'
   | 'pods-without-api'
+  | 'dns-without-api'
   | 'overload'
   | 'leases'
   | 'controllers'
@@ -110,6 +114,8 @@ export interface Expectations {
   oneHolder?: true
   /** No balancer may have the virtual IP, so the endpoint fails by design. It must return after the revert. */
   noHolder?: true
+  /** No other balancer would do better, so the virtual IP must stay on its machine without a gap. */
+  holderStays?: true
   /** The holder is frozen with the address. The drill measures how long it keeps it after the revert. */
   thaws?: true
   /** No API server runs during the fault, so failures of clients of the API are expected. `headline` names a class that needs no API. */
@@ -152,8 +158,6 @@ export interface FaultSpec {
   settleMs: number
   /** The id of the only manager of the virtual IP that the fault is about. */
   manager?: string
-  /** Why a cluster of this kind is known to fail. Then the fault runs only on request, also in a lab. */
-  knownToFail?: (cluster: Cluster) => string | undefined
   /** Set if the fault requires lab machines. */
   labOnly?: true
   /**

@@ -34,6 +34,7 @@ const roleOfVictim: Readonly<Record<VictimRole, Role | 'any' | 'none'>> = {
   'one machine with CoreDNS': 'any',
   'every machine with CoreDNS': 'any',
   zone: 'any',
+  'each machine in turn': 'any',
   'every machine': 'any',
 }
 

@@ -95,11 +95,6 @@ const reasonOnHosts = (fault: FaultSpec, cluster: Cluster, { only = [], loseQuor
   return harm && `${harm}; on hosts, it runs only if --only names it`
 }
 
-const knownFailureOf = (fault: FaultSpec, cluster: Cluster): string | undefined => {
-  const why = fault.knownToFail?.(cluster)
-  return why && `${why}; it runs only if --only names it`
-}
-
 /** Selects the faults of a drill. `lab` = the machines can be accessed from outside, and have no users. An unknown name is a problem. */
 export const chooseFaults = (cluster: Cluster, lab: boolean, selection: Selection, kernels: Kernels = {}, hosts: OnHosts = {}): Chosen => {
   const { profile = 'full', only = [] } = selection
@@ -117,7 +112,6 @@ export const chooseFaults = (cluster: Cluster, lab: boolean, selection: Selectio
     if (!isNamed && isOfOtherManager(fault, cluster)) continue
     const because =
       lackOf([fault.requires, ...(fault.alsoRequires ?? [])], cluster) ??
-      (isNamed ? undefined : knownFailureOf(fault, cluster)) ??
       (lab ? undefined : reasonOnHosts(fault, cluster, selection, hosts)) ??
       lackOfKernel(fault, cluster, kernels)
     if (because) chosen.leftOut.push({ fault, because })

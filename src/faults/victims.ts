@@ -24,6 +24,7 @@ const find = (role: VictimRole, cluster: Cluster, roles: Roles, pick: Pick): Mac
   switch (role) {
     case 'nothing':
     case 'zone':
+    case 'each machine in turn':
       return []
     case 'etcd leader':
       return some(leader)

@@ -87,6 +87,8 @@ export interface MemberHash {
   member: string
   revision: number
   hash: string
+  /** The cluster has no other member, so there is nothing to compare. */
+  isOnlyMember?: true
 }
 
 export interface History {

@@ -115,6 +115,8 @@ export const writeMachineRoot = async (
     join(upper, 'etc/systemd/system/sysinit.target.wants/quorate-lab-init.service'),
   )
   await mask(join(upper, 'etc/systemd/system'), unusedUnits)
+  // The image masks logind. The kubelet needs it to delay a reboot until its pods have ended, and starts it on demand.
+  await symlinkOnce('/lib/systemd/system/systemd-logind.service', join(upper, 'etc/systemd/system/systemd-logind.service'))
   await mask(join(upper, 'etc/systemd/system-generators'), unusedGenerators)
   await mask(join(upper, 'etc/sysctl.d'), sharedSettings)
 }

@@ -51,6 +51,7 @@ export const parseBalancer = (cluster: Cluster, machine: string, text: string, v
   const [unit] = lines('unit')
   const running = unit === 'active'
   const configSum = lines('config')[0]?.split(' ')[0]
+  const [cutOff] = lines('cut-off')
   const holds = virtualIps.filter((one) => carries(addressesOf(lines('ip')[0] ?? ''), one))
   return {
     facts: {
@@ -59,6 +60,7 @@ export const parseBalancer = (cluster: Cluster, machine: string, text: string, v
       ...(running ? {} : { error: unit ? `the proxy is ${unit}` : 'systemd does not answer' }),
       backends,
       ...managerOf(cluster)?.facts.parse(lines, { cluster, machine, holds: holds.length > 0 }),
+      ...(cutOff ? { standby: `is cut off: ${cutOff}` } : {}),
       ...(configSum ? { configSum } : {}),
     },
     holds,

@@ -49,6 +49,8 @@ export interface StartupFacts {
   boot?: string[]
   /** Programs that do not run what their files say. */
   stale?: string[]
+  /** A shutdown would not wait for its pods. */
+  isAbrupt?: true
   error?: string
 }
 

@@ -154,7 +154,7 @@ export const parseStartup = (cluster: Cluster, machine: MachineSpec, text: strin
     if (hasKubeProxy(cluster) && !images.some((image) => image.includes('/kube-proxy:')))
       boot.push(`the image of kube-proxy ${cluster.kubernetesVersion} is missing`)
   }
-  return { machine: machine.name, boot: [...new Set(boot)], stale }
+  return { machine: machine.name, boot: [...new Set(boot)], stale, ...(lines.includes('abrupt') ? { isAbrupt: true } : {}) }
 }
 
 /** The script starts the validators of several programs. */

@@ -4,6 +4,7 @@ import { balancers, type Cluster, controlPlanes, entriesOf, etcdMachines, type M
 import { proxyAlivePort } from '../model/proxy.js'
 import { apiServerPort, nodeLocalPort, proxyPlace } from '../render/endpoint.js'
 import { etcdHealthPort } from '../render/etcd.js'
+import { reachPort, watchesReach } from '../render/reach-watch.js'
 import { type Traffic, udpPortsOf } from '../virtual-ip/connections.js'
 import { managerOf } from '../virtual-ip/managers.js'
 
@@ -60,6 +61,7 @@ export const portsOn = (cluster: Cluster, machine: MachineSpec): NeededPort[] =>
           })),
         ]
       : []),
+    ...(watchesReach(cluster, machine) ? [{ port: reachPort, program: 'the load balancer', address: machine.address }] : []),
     ...(place === 'loopback' ? [{ port: nodeLocalPort, program: 'the load balancer', address: loopback }] : []),
     ...jobsOn(cluster, machine)
       .filter((job) => job !== 'apiserver')

@@ -94,18 +94,20 @@ const errorsOf = (samples: readonly Sample[]): Record<string, number> => {
 const figuresOf = (
   samples: readonly Sample[],
   endMs: number,
-): Pick<ProbeResult, 'longestMs' | 'spanMs' | 'count' | 'failed' | 'total' | 'voided' | 'errors' | 'returnedMs'> => {
+): Pick<ProbeResult, 'longestMs' | 'spanMs' | 'count' | 'failed' | 'total' | 'voided' | 'errors' | 'returnedMs' | 'failedShare'> => {
   const good = usable(samples)
   const windows = windowsOf(good)
   const first = windows[0]
   const last = windows.at(-1)
   const { toMs: until, answeredMs: returned } = last ?? {}
+  const failed = good.filter((one) => !one.ok).length
   return {
     longestMs: longestRunMs(good, endMs),
     spanMs: first ? (until ?? endMs) - first.fromMs : 0,
     count: windows.length,
-    failed: good.filter((one) => !one.ok).length,
+    failed,
     total: good.length,
+    ...(first ? { failedShare: failed / Math.max(failed, between(good, first.fromMs, until ?? endMs).length) } : {}),
     // A void sample within an outage changes nothing.
     voided: samples.filter((one) => one.void && !windows.some(({ fromMs, toMs }) => one.atMs >= fromMs && one.atMs < (toMs ?? endMs)))
       .length,

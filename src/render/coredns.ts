@@ -1,8 +1,8 @@
 import { imageOfProgram } from '../bundle/pins.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { timingOf } from '../config/timing.js'
-import { type Cluster, nodes } from '../model/cluster.js'
-import { type DeclaredTaint, hasCloud, repellingTaints, uninitializedTaint } from '../model/node.js'
+import { type Cluster, type MachineSpec, nodes } from '../model/cluster.js'
+import { type DeclaredTaint, hasCloud, hasCoredns, repellingTaints, uninitializedTaint } from '../model/node.js'
 import { environmentList } from './environment.js'
 import { filesAnnotation, versionAnnotation } from './files-annotation.js'
 import { dnsServiceIp } from './subnet.js'
@@ -53,7 +53,7 @@ ${forwards(dns)}
 }
 `
 
-const untainted = (cluster: Cluster): number => nodes(cluster).filter((machine) => repellingTaints(machine).length === 0).length
+const isUntainted = (machine: MachineSpec): boolean => repellingTaints(machine).length === 0
 
 /**
  * The taints that CoreDNS tolerates besides kubeadm's. A cloud controller may need DNS to start. If the file taints every node, DNS must still
@@ -62,20 +62,41 @@ const untainted = (cluster: Cluster): number => nodes(cluster).filter((machine) 
 export const dnsTolerations = (cluster: Cluster): DeclaredTaint[] => {
   const taints = [
     ...(hasCloud(cluster) ? [uninitializedTaint] : []),
-    ...(untainted(cluster) === 0 ? nodes(cluster).flatMap(repellingTaints) : []),
+    ...(nodes(cluster).some(isUntainted) ? [] : nodes(cluster).flatMap(repellingTaints)),
   ]
   return [...new Map(taints.map((taint) => [JSON.stringify(taint), taint])).values()]
 }
 
+const controlPlaneLabel = 'node-role.kubernetes.io/control-plane'
+
+const plainWorkers = (cluster: Cluster): MachineSpec[] => nodes(cluster).filter(({ roles }) => !roles.includes('control-plane'))
+
+/** While all control planes are away, nothing removes a replica on one of them from the Service, so its share of the queries would be lost. */
+export const keepsDnsOnWorkers = (cluster: Cluster): boolean =>
+  hasCoredns(cluster) && !cluster.observed && plainWorkers(cluster).filter(isUntainted).length >= 2
+
+/** The machines that a replica may be scheduled to, if they have no taint. */
+export const dnsPlaces = (cluster: Cluster): MachineSpec[] => (keepsDnsOnWorkers(cluster) ? plainWorkers(cluster) : nodes(cluster))
+
+const onWorkers = {
+  nodeAffinity: {
+    requiredDuringSchedulingIgnoredDuringExecution: {
+      nodeSelectorTerms: [{ matchExpressions: [{ key: controlPlaneLabel, operator: 'DoesNotExist' }] }],
+    },
+  },
+}
+
 /**
  * The replicas must be on different machines. This is required, not only preferred, if there are enough machines; otherwise a drain could
- * stop DNS.
+ * stop DNS. Without minDomains, the first worker that joins would get all of them.
  */
 const spread = (cluster: Cluster): object[] => {
   const selector = { labelSelector: { matchLabels: labels }, matchLabelKeys: ['pod-template-hash'] }
-  const enough = (untainted(cluster) || nodes(cluster).length) >= dnsReplicasOf(cluster)
+  const enough = (dnsPlaces(cluster).filter(isUntainted).length || nodes(cluster).length) >= dnsReplicasOf(cluster)
+  const isForced = enough || (keepsDnsOnWorkers(cluster) && plainWorkers(cluster).every(isUntainted))
+  const required = { whenUnsatisfiable: 'DoNotSchedule', ...(keepsDnsOnWorkers(cluster) ? { minDomains: 2 } : {}) }
   return [
-    { maxSkew: 1, topologyKey: 'kubernetes.io/hostname', whenUnsatisfiable: enough ? 'DoNotSchedule' : 'ScheduleAnyway', ...selector },
+    { maxSkew: 1, topologyKey: 'kubernetes.io/hostname', ...(isForced ? required : { whenUnsatisfiable: 'ScheduleAnyway' }), ...selector },
     { maxSkew: 1, topologyKey: 'topology.kubernetes.io/zone', whenUnsatisfiable: 'ScheduleAnyway', ...selector },
   ]
 }
@@ -143,10 +164,11 @@ const deployment = (cluster: Cluster): KubernetesObject => ({
         priorityClassName: 'system-cluster-critical',
         serviceAccountName: 'coredns',
         nodeSelector: { 'kubernetes.io/os': 'linux' },
+        ...(keepsDnsOnWorkers(cluster) ? { affinity: onWorkers } : {}),
         topologySpreadConstraints: spread(cluster),
         tolerations: [
           { key: 'CriticalAddonsOnly', operator: 'Exists' },
-          { key: 'node-role.kubernetes.io/control-plane', effect: 'NoSchedule' },
+          { key: controlPlaneLabel, effect: 'NoSchedule' },
           ...dnsTolerations(cluster),
         ],
         containers: [

@@ -3,6 +3,7 @@ import { balancers, type Cluster, type MachineSpec } from '../model/cluster.js'
 import { guestFile } from '../package.js'
 import { udpPortsOf } from '../virtual-ip/connections.js'
 import { managerOf } from '../virtual-ip/managers.js'
+import { reachPort, watchesReach } from './reach-watch.js'
 
 type Ports = NonNullable<Cluster['firewall']>['ports']
 
@@ -14,7 +15,13 @@ const furtherPortsOn = (cluster: Cluster, machine: MachineSpec): Ports => {
   const ports = balancers(cluster).some(({ name }) => name === machine.name) ? udpPortsOf(managerOf(cluster)?.traffic) : []
   const from = cluster.machines.map(({ address }) => address).join(',')
   const metrics = jobsOn(cluster, machine).flatMap((job) => (job === 'apiserver' ? [] : [{ port: metricsPorts[job] }]))
-  return [...firewallPortsOn(cluster, machine), ...metrics, ...ports.map((port) => ({ port, protocol: 'udp' as const, from: [from] }))]
+  const reach = watchesReach(cluster, machine) ? [{ port: reachPort, from: [from] }] : []
+  return [
+    ...firewallPortsOn(cluster, machine),
+    ...metrics,
+    ...reach,
+    ...ports.map((port) => ({ port, protocol: 'udp' as const, from: [from] })),
+  ]
 }
 
 /** MORE_PORTS of guest/services/firewall.sh, quoted for systemd and the shell. */

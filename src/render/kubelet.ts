@@ -31,8 +31,6 @@ const hostSettings = {
   cgroupDriver: 'systemd',
   // Ubuntu enables swap by default. Pods do not use it without further configuration.
   failSwapOn: false,
-  shutdownGracePeriod: '30s',
-  shutdownGracePeriodCriticalPods: '10s',
 }
 
 const backOff = (cluster: Cluster, lab: RenderOptions['lab']): object => ({
@@ -47,6 +45,8 @@ export const kubeletConfiguration = (cluster: Cluster, timing: Timing, { lab, re
   apiVersion: 'kubelet.config.k8s.io/v1beta1',
   kind: 'KubeletConfiguration',
   ...(lab ? labSettings : { ...hostSettings, ...(resolvConf ? { resolvConf } : {}) }),
+  shutdownGracePeriod: '30s',
+  shutdownGracePeriodCriticalPods: '10s',
   clusterDNS: [dnsServiceIp(cluster.network.serviceSubnet)],
   clusterDomain: cluster.network.dnsDomain,
   nodeStatusUpdateFrequency: duration(timing.node.statusUpdateMs),

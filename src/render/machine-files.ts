@@ -34,6 +34,7 @@ import { nginxConfigPath, renderNginx } from './nginx.js'
 import { renderNodeLocal } from './node-local.js'
 import type { RenderOptions } from './options.js'
 import { optionalPatches } from './patches.js'
+import { reachWatchFiles, watchesReach } from './reach-watch.js'
 import { networkFiles, networkUnit } from './routes.js'
 import { renderSysctl, sysctlPath } from './sysctl.js'
 import { kubeletLinkScriptPath, kubeletUnitPath, renderKubeletDropIn, renderKubeletUnit, renderProxyDropIn } from './systemd.js'
@@ -72,7 +73,8 @@ const balancerFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, o
   const sessions: ManagedFile[] =
     proxy === 'haproxy' ? [{ path: haproxySessionsPath, content: guestFile('haproxy/shutdown-sessions.lua'), ...reload }] : []
   const proxyFiles = [...sessions, config, renderProxyDropIn(proxy, options), ...socket]
-  return [...proxyFiles, ...(managerOf(cluster)?.files.render(cluster, machine, timing, options) ?? [])]
+  const watch = watchesReach(cluster, machine) ? reachWatchFiles(cluster, machine, timing) : []
+  return [...proxyFiles, ...watch, ...(managerOf(cluster)?.files.render(cluster, machine, timing, options) ?? [])]
 }
 
 const isControlPlane = ({ roles }: MachineSpec): boolean => roles.includes('control-plane')

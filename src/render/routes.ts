@@ -6,6 +6,7 @@ import { guestFile } from '../package.js'
 import { managers } from '../virtual-ip/managers.js'
 import { apiServerPort, entryOnNodes } from './endpoint.js'
 import { firewallPortsOn, firewallScript, morePorts } from './firewall-ports.js'
+import { reachWatchUnit, watchesReach } from './reach-watch.js'
 
 export const networkUnit = 'quorate-network.service'
 
@@ -36,7 +37,7 @@ export const networkFiles = (cluster: Cluster, machine: MachineSpec, podCidrOf: 
     { ...program('firewall', networkUnit), content: firewallScript(cluster, machine) },
     program('network-watch', watchUnit),
     { path: settingsPath, content: renderSettings(cluster, machine, routed), unit: networkUnit },
-    { path: `/etc/systemd/system/${networkUnit}`, content: renderNetworkUnit(cluster), unit: networkUnit },
+    { path: `/etc/systemd/system/${networkUnit}`, content: renderNetworkUnit(cluster, machine), unit: networkUnit },
     { path: `/etc/systemd/system/${watchUnit}`, content: renderWatchUnit(), unit: watchUnit },
     ...(routed
       ? [{ path: podRoutesPath, content: others.map((m) => `${podCidrOf(m)} via ${m.address}\n`).join('') + ownPods, unit: networkUnit }]
@@ -105,9 +106,9 @@ ExecStart=${libexec}/network-watch
 Restart=always
 `
 
-const renderNetworkUnit = (cluster: Cluster): string => `[Unit]
+const renderNetworkUnit = (cluster: Cluster, machine: MachineSpec): string => `[Unit]
 Description=Names, kernel settings and routes of the cluster ${cluster.name}
-Wants=network-online.target ${watchUnit}
+Wants=network-online.target ${watchUnit}${watchesReach(cluster, machine) ? ` ${reachWatchUnit}` : ''}
 After=network-online.target
 Before=containerd.service kubelet.service etcd.service haproxy.service nginx.service ${managers.flatMap(({ files }) => files.inNetworkUnit).join(' ')}
 

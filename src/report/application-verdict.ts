@@ -42,6 +42,16 @@ export const judgeApplication = (facts: ApplicationFacts, fault: Fault, measured
 export const resultsOf = (url: string, faults: readonly FaultReport[]): { fault: FaultReport; result: ApplicationResult }[] =>
   faults.flatMap((fault) => (fault.applications ?? []).filter((result) => result.url === url).map((result) => ({ fault, result })))
 
+/** The longest outage of an application in words: "43 % of its requests failed for 20.1 s (worker-power)". Undefined if none failed. */
+export const worstLossOf = (url: string, faults: readonly FaultReport[]): string | undefined => {
+  const [worst] = resultsOf(url, faults)
+    .flatMap(({ fault, result }) => result.measured.flatMap((probe) => (probe.failed > 0 ? [{ id: fault.id, ...probe }] : [])))
+    .sort((a, b) => b.spanMs - a.spanMs)
+  if (!worst) return undefined
+  const share = worst.failedShare === undefined ? 'some' : `${Math.max(1, Math.round(worst.failedShare * 100))} %`
+  return `${share} of its requests failed for ${milliseconds(worst.spanMs)} (${worst.id})`
+}
+
 const judgeAll = (url: string, faults: readonly FaultReport[]): Judged => {
   const results = resultsOf(url, faults)
   const quiet = results.find(({ fault }) => fault.control === 'must-hold')?.result
@@ -54,10 +64,8 @@ const judgeAll = (url: string, faults: readonly FaultReport[]): Judged => {
   if (having('not-evaluated')) return { verdict: 'not-evaluated', says: `was not evaluated in ${having('not-evaluated')}` }
   const faultCount = tried.filter(({ fault }) => fault.control === undefined).length
   const of = `${plural(faultCount, 'fault')}${tried.some(({ fault }) => fault.id === 'quorum-lost') ? ' and without a quorum' : ''}`
-  const all = tried.flatMap(({ result }) => result.measured)
-  if (all.every(({ failed }) => failed === 0)) return { verdict: 'pass', says: `answered every request in ${of}` }
-  const longestMs = Math.max(...all.map(({ spanMs }) => spanMs))
-  return { verdict: 'pass', says: `kept serving in ${of}; some requests failed, for at most ${milliseconds(longestMs)}` }
+  const worst = worstLossOf(url, faults)
+  return { verdict: 'pass', says: worst ? `recovered in time in ${of}; at worst, ${worst}` : `answered every request in ${of}` }
 }
 
 /** The verdict of each application over all faults. */

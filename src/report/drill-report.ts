@@ -132,6 +132,8 @@ export interface ProbeResult {
   returnedMs?: number
   failed: number
   total: number
+  /** Share of the requests within `spanMs` that failed, from 0 to 1. Absent without a failure. */
+  failedShare?: number
   /** Samples that were ignored because the load client itself had stalled. */
   voided: number
   /** Failures by stage and cause: {"connect timeout": 12}. */
@@ -186,6 +188,7 @@ export type ReasonKind =
   | 'virtual-ip-split'
   | 'virtual-ip-unknown'
   | 'virtual-ip-kept'
+  | 'virtual-ip-left'
   | 'redundancy-not-back'
   | 'control-missed'
   | 'control-disturbed'

@@ -17,6 +17,9 @@ export interface Finding {
   attainable?: Evidence
   /** Time of the drill, RFC 3339. An old drill counts as `live`. */
   drilledAt?: string
+  /** If it does not hold: what was seen, and what to do next. */
+  says?: string
+  next?: string
 }
 
 export interface Score {
@@ -59,6 +62,11 @@ const shareOf = (finding: Finding): number => {
   return finding.weight * Math.min(1, worth[finding.evidence] / worth[finding.attainable ?? 'drilled'])
 }
 
+const lackOf = ({ verdict, says, next, evidence, drilledAt }: Finding, maxAgeDays: number): string => {
+  if (verdict !== 'True') return `${says ?? (verdict === 'False' ? 'it failed' : 'its result is unknown')}${next ? `. Next: ${next}` : ''}`
+  return drilledAt ? `its drill is more than ${maxAgeDays} days old. Next: drill again` : `its evidence is only ${evidence}`
+}
+
 const named = (domains: readonly DomainReport[]): string => {
   const names = domains.map((one) => `${one.kind} ${one.domain}`)
   return names.length > 4 ? `${names.slice(0, 3).join(', ')} and ${names.length - 3} more` : listed(names)
@@ -87,19 +95,22 @@ export const scoreOf = (domains: readonly DomainReport[], findings: readonly Fin
   }
   if (lost.length > 0) limit(capOfSinglePoint, `the cluster does not survive the loss of ${named(lost)}`)
   if (domains.length === 0) limit(capOfUnproven, 'no failure domain was drilled')
-  if (unproven.length > 0) limit(capOfUnproven, `redundancy not proven for ${named(unproven)}`)
+  if (unproven.length > 0) limit(capOfUnproven, `redundancy not proven for ${named(unproven)}. Next: a drill with all faults`)
   if (controls !== 'passed') limit(capOfUnproven, 'the controls were not run')
   if (controls === 'failed') return { value: Math.min(cap, share), void: true, cap, share, because: ['a control failed'], findings: levels }
 
-  const report = (some: number, what: string): void => {
-    if (some > 0) because.push(`${some} of ${findings.length} findings ${what}`)
+  for (const finding of levels) {
+    const points = ((finding.weight - shareOf(finding)) / total) * 100
+    if (points > 0) because.push(`${points.toFixed(1)} missing for ${finding.id}: ${lackOf(finding, maxAgeDays)}`)
   }
-  report(levels.filter((one) => one.verdict === 'False').length, 'failed')
-  report(levels.filter((one) => one.verdict === 'Unknown').length, 'are unknown and count as failed')
-  report(levels.filter((one) => one.verdict === 'True' && shareOf(one) < one.weight).length, 'passed on weaker evidence than possible')
-  report(findings.filter((one, i) => one.evidence !== levels[i]?.evidence).length, `were drilled more than ${maxAgeDays} days ago`)
   if (findings.length === 0) because.push('there are no findings')
   return { value: Math.min(cap, share), cap, share, because, findings: levels }
+}
+
+const nextAfter = ({ id, verdict, explainedBy = [] }: FaultReport): string => {
+  const again = `quorate drill --only ${id}`
+  if (explainedBy[0]) return `quorate explain ${explainedBy[0].rule}`
+  return verdict === 'fail' ? `read its timeline in the report, repair the cause, and run ${again}` : again
 }
 
 /** Findings of a drill: each fault (whole machines count double), and each claim about the live cluster that cannot be drilled. */
@@ -114,9 +125,20 @@ export const findingsOf = (faults: readonly FaultReport[], claims: readonly Chec
         verdict: one.verdict === 'pass' ? 'True' : one.verdict === 'fail' ? 'False' : 'Unknown',
         evidence: 'drilled',
         drilledAt,
+        ...(one.verdict === 'pass' ? {} : { says: one.reasons.map(({ says }) => says).join('; '), next: nextAfter(one) }),
       }),
     ),
   ...claims.map(
-    (one): Finding => ({ id: one.id, title: one.claim, weight: 1, verdict: one.verdict, evidence: 'live', attainable: 'live' }),
+    (one): Finding => ({
+      id: one.id,
+      title: one.claim,
+      weight: 1,
+      verdict: one.verdict,
+      evidence: 'live',
+      attainable: 'live',
+      ...(one.verdict === 'True'
+        ? {}
+        : { says: `after the last fault, ${one.evidence}`, next: one.problem ? `quorate explain ${one.problem.code}` : 'quorate check' }),
+    }),
   ),
 ]

@@ -1,4 +1,5 @@
 import type { ApplicationReport } from './application-report.js'
+import { worstLossOf } from './application-verdict.js'
 import type { DomainReport, DrillReport, FaultReport, ProbeResult } from './drill-report.js'
 import { count, listed, milliseconds, plural, within } from './format.js'
 import { controlsOf, headlineOf } from './verdict.js'
@@ -123,10 +124,8 @@ const sentenceOf = (report: DrillReport, faults: Summary['faults'], unsafe: numb
     }
   const [unknown] = applicationsWith(report, 'not-evaluated')
   if (unknown) return { tone: 'open', label: 'Not proven', sentence: `${name} survived every fault, but ${unknown.url} ${unknown.says}.` }
-  if (open.length > 0) {
-    const serving = report.applications?.length ? `, and ${someOf(report.applications.map(({ url }) => url))} kept serving` : ''
-    return { tone: 'good', label: 'Passed', sentence: `${name} survived ${faultsInWords(faults.passed)} without losing a write${serving}.` }
-  }
+  if (open.length > 0)
+    return { tone: 'good', label: 'Passed', sentence: `${name} survived ${faultsInWords(faults.passed)} without losing a write.` }
   const zones = report.domains.some((one) => one.kind === 'zone')
   return {
     tone: 'good',
@@ -162,7 +161,11 @@ export const summaryOf = (report: DrillReport): Summary => {
       : uncertain > 0
         ? `no acknowledged write was seen to be lost, but in ${plural(uncertain, 'fault')} this is not certain`
         : `none of ${count(acknowledgedWrites)} acknowledged writes was lost`
-  const basis = `${faults.passed} of ${plural(faults.total, 'fault')} passed; ${safety}${longest}.`
+  const applications = applicationsWith(report, 'pass').map(({ url }) => {
+    const worst = worstLossOf(url, report.faults)
+    return worst ? ` ${url}: at worst, ${worst}.` : ` ${url} answered every request.`
+  })
+  const basis = `${faults.passed} of ${plural(faults.total, 'fault')} passed; ${safety}${longest}.${applications.join('')}`
   const untried = controls === 'failed' ? undefined : untriedOf(report)
   return {
     ...(untried ? { untried } : {}),

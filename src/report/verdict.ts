@@ -77,7 +77,11 @@ const overloadReasons = ({ measured }: Unjudged, headline: ProbeResult): Reason[
 
 const holderReasons = ({ virtualIp, apiExpected, effectProof }: Unjudged): Reason[] => {
   if (!virtualIp || virtualIp.splitExpected) return []
-  const { gapMs, splitMs, possibleSplitMs } = virtualIp
+  const { gapMs, splitMs, possibleSplitMs, needlessMoves } = virtualIp
+  if (needlessMoves !== undefined && (needlessMoves > 0 || gapMs > splitLimitMs)) {
+    const how = needlessMoves > 0 ? `moved ${plural(needlessMoves, 'time')}` : `had no holder for ${milliseconds(gapMs)}`
+    return [{ kind: 'virtual-ip-left', says: `the virtual IP ${how}, although no other balancer could do better` }]
+  }
   if (splitMs > (possibleSplitMs === undefined ? splitLimitMs : 0))
     return [{ kind: 'virtual-ip-split', says: `two machines held the virtual IP for ${milliseconds(splitMs)}` }]
   if (possibleSplitMs)

@@ -9,6 +9,8 @@ export interface VirtualIpResult {
   splitExpected?: true
   /** Present if there must never be two holders: the longest time with two that the samples cannot rule out. 0 is the proof. */
   possibleSplitMs?: number
+  /** Present if the address must stay on its machine: how often a balancer took it. */
+  needlessMoves?: number
   /** The holder was frozen: how long two machines had the address after its thaw. */
   afterThawMs?: number
 }

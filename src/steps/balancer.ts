@@ -4,6 +4,7 @@ import type { MachineFacts } from '../model/observed.js'
 import type { Interrupted } from '../model/plan.js'
 import { problemError } from '../model/problem.js'
 import { apiSocket, apiSocketHolder } from '../render/api-socket.js'
+import { reachWatchUnit, watchesReach } from '../render/reach-watch.js'
 import type { VirtualIpManager } from '../virtual-ip/manager.js'
 import { managerOf, managers } from '../virtual-ip/managers.js'
 import { balancerNames, responding, siteOf } from './balancer-site.js'
@@ -21,7 +22,9 @@ const rivalsOf = ({ cluster }: StepContext, spec: MachineSpec, facts: MachineFac
 
 /** Also closes the listening socket of haproxy, because the next load balancer needs its port. The configuration is no longer quorate's. */
 const stopScript = (unit: string): string =>
-  `systemctl disable --now --quiet ${unit} || exit 1\nrm -f ${recordPath(entryConfigs[unit] ?? '')}\n${unit === 'haproxy.service' ? `systemctl stop ${apiSocket} ${apiSocketHolder} 2>/dev/null\n` : ''}`
+  unit === reachWatchUnit
+    ? `systemctl stop ${unit}\n`
+    : `systemctl disable --now --quiet ${unit} || exit 1\nrm -f ${recordPath(entryConfigs[unit] ?? '')}\n${unit === 'haproxy.service' ? `systemctl stop ${apiSocket} ${apiSocketHolder} 2>/dev/null\n` : ''}`
 
 /** The other load balancers, which can take the virtual IP of this one. */
 export const othersWithManager = async (ctx: StepContext, machine: string): Promise<string[]> => {
@@ -72,7 +75,11 @@ export const startBalancer: StepWork = {
 const remainsOf = (ctx: StepContext, facts: MachineFacts): { stopped: string[]; retired: VirtualIpManager[] } => {
   const spec = pick(ctx.cluster.machines, facts.machine)
   const hasManager = hasVirtualIp(ctx.cluster) && spec.roles.includes('balancer')
-  return { stopped: rivalsOf(ctx, spec, facts), retired: hasManager ? [] : managers.filter(({ changes }) => changes.isOn(facts)) }
+  const watch = facts.units[reachWatchUnit] === 'active' && !watchesReach(ctx.cluster, spec) ? [reachWatchUnit] : []
+  return {
+    stopped: [...rivalsOf(ctx, spec, facts), ...watch],
+    retired: hasManager ? [] : managers.filter(({ changes }) => changes.isOn(facts)),
+  }
 }
 
 /** Stops the remains of another kind of balancer, after clients have moved to the new endpoint. */

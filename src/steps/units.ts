@@ -9,6 +9,7 @@ import { apiSocket } from '../render/api-socket.js'
 import { proxyPlace } from '../render/endpoint.js'
 import { haproxyConfigPath } from '../render/haproxy.js'
 import { nginxConfigPath } from '../render/nginx.js'
+import { reachWatchUnit } from '../render/reach-watch.js'
 import { networkUnit, watchUnit } from '../render/routes.js'
 import { managerOf, managers } from '../virtual-ip/managers.js'
 
@@ -34,6 +35,7 @@ export const managedUnits = [
   'kubelet.service',
   networkUnit,
   watchUnit,
+  reachWatchUnit,
   apiSocket,
   apiGateUnit,
   ...metricsUnits,

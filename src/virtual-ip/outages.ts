@@ -21,8 +21,8 @@ export type OwnLoss =
 export interface Outages {
   /** The holder stops responding: it has no power, is frozen, or its packets are lost. */
   holderLost: Outage
-  /** The holder receives no packets, but still sends. */
-  holderDeaf: Outage
+  /** The holder receives no packets, but still sends. Absent if the manager does not notice that by itself. */
+  holderDeaf?: Outage
   /** The holder gives the address up for a planned stop. */
   handOver: Outage
   /** The proxy of the holder is stopped and stays so. */

@@ -124,7 +124,8 @@ export const drillSummary = (
   for (const line of holderLines(report.faults)) lines.push(`virtual IP  ${line}`)
   const { score } = report
   lines.push(
-    `score       ${paint.bold(score.void ? 'none' : `${score.value} of 100`)}${score.because.length > 0 ? paint.dim(` (${score.because.join('; ')})`) : ''}`,
+    `score       ${paint.bold(score.void ? 'none' : `${score.value} of 100`)}`,
+    ...score.because.map((why) => `            ${paint.dim(why)}`),
   )
   if (report.comparison) {
     const rows = report.comparison.rows

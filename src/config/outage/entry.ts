@@ -1,5 +1,5 @@
 import { balancers, type Cluster } from '../../model/cluster.js'
-import { nothing, type Span, span, unbounded } from '../../model/span.js'
+import { inTurn, nothing, type Span, span, unbounded } from '../../model/span.js'
 import { managerOf } from '../../virtual-ip/managers.js'
 import type { OwnLoss } from '../../virtual-ip/outages.js'
 import { timingOf } from '../timing.js'
@@ -7,11 +7,28 @@ import { timingOf } from '../timing.js'
 const noAddress = nothing('the cluster has no virtual IP')
 
 /** The virtual IP has to move to another balancer. */
-export const addressMoveMs = (cluster: Cluster, why: 'holderLost' | 'holderDeaf' | 'handOver' | 'proxyStopped' | 'proxyFrozen'): Span => {
+export const addressMoveMs = (cluster: Cluster, why: 'holderLost' | 'handOver' | 'proxyStopped' | 'proxyFrozen'): Span => {
   const manager = managerOf(cluster)
   const count = balancers(cluster).length
   if (!manager || count < 2) return unbounded('no other balancer takes the address')
   return manager.outages[why](timingOf(cluster), count)
+}
+
+/** guest/services/reach-watch.pl needs four whole rounds. Then the check of the proxy fails, as if that were stopped. */
+export const holderCutOffMs = (cluster: Cluster): Span => {
+  if (cluster.observed) return unbounded('nothing is known to take the address from a holder that is cut off')
+  const { connectMs } = timingOf(cluster)
+  const noticed = span(4 * connectMs, 5 * connectMs, `4 attempts of ${connectMs} ms without an answer`)
+  return inTurn(noticed, addressMoveMs(cluster, 'proxyStopped'))
+}
+
+/** The holder receives no packets, but still sends. Before it gives up, it asks an API server on its own machine, which waits for etcd. */
+export const holderDeafMs = (cluster: Cluster): Span => {
+  const [timing, all] = [timingOf(cluster), balancers(cluster)]
+  const byManager = all.length > 1 ? managerOf(cluster)?.outages.holderDeaf?.(timing, all.length) : undefined
+  if (byManager) return byManager
+  if (!all.some(({ roles }) => roles.includes('control-plane'))) return holderCutOffMs(cluster)
+  return inTurn(holderCutOffMs(cluster), span(0, timing.etcd.readyCheckMs + timing.connectMs, '/readyz of its own API server'))
 }
 
 /** A machine that is not a balancer announces the virtual IP. */

@@ -164,4 +164,36 @@ const processCheck: Rule = {
   },
 }
 
-export const trackingRules: readonly Rule[] = [noTracking, ownerPriority, ignoredCheck, processCheck]
+/** A request that the proxy answers itself. One for an API server fails when the machine is cut off. */
+const asksOnlyProxy = ({ kind, text }: Definition): boolean => {
+  const urls = text.match(/\bhttps?:\/\/[^\s/"']*/g) ?? []
+  return kind === 'request' && urls.length > 0 && urls.every((url) => /^http:\/\/(localhost|127\.)/.test(url))
+}
+
+const deafHolder: Rule = {
+  id: 'keepalived/deaf-holder',
+  title: 'A holder that is cut off keeps the virtual IP',
+  explanation:
+    'A machine that sends packets but receives none, for example after a wrong firewall rule, goes on sending its adverts. So does one ' +
+    'that reaches no API server. VRRP notices neither, and checks of the local proxy succeed. This is a warning, because few guides ' +
+    'cover it. It needs the files of two balancers. quorate runs a service for it on its own balancers.',
+  *check(site) {
+    for (const balancer of apiBalancersOf(site)) {
+      const checks = checksOf(balancer)
+      const [first] = checks
+      if (!first || !balancer.isKnownAsApi || balancer.peers.length === 0 || balancer.instance.tracksMore || balancer.config.partial)
+        continue
+      if (!checks.every((check) => check.kind === 'process' || asksOnlyProxy(check))) continue
+      yield {
+        ...at(first.block),
+        message: `No check of the instance ${balancer.instance.name} depends on another machine.`,
+        consequence: `If ${balancer.name} holds the virtual IP and receives no packets, the API is down until somebody logs in.`,
+        outages: ['holder-deaf', 'holder-without-servers'].map((fault) => ({ fault, span: 'until repaired' })),
+        severity: 'warning',
+        correction: ['# Track a second script that fails only if no other machine of the cluster accepts or rejects a connection.'],
+      }
+    }
+  },
+}
+
+export const trackingRules: readonly Rule[] = [noTracking, ownerPriority, ignoredCheck, processCheck, deafHolder]

@@ -1,4 +1,13 @@
-import { always, withEtcdMajority, withHost, withSeparateWorkers, withVirtualIp, withWorkers, withZones } from '../conditions.js'
+import {
+  always,
+  withEtcdMajority,
+  withHost,
+  withoutZones,
+  withSeparateWorkers,
+  withVirtualIp,
+  withWorkers,
+  withZones,
+} from '../conditions.js'
 import type { FaultSpec, Mechanism } from '../fault.js'
 import { wholeMachines, wholeZones } from '../what-is-lost.js'
 
@@ -145,6 +154,16 @@ export const machineFaults: readonly FaultSpec[] = [
     requires: withZones,
   }),
   fault({
+    id: 'machine-power',
+    title: 'Power loss of a machine',
+    description: 'Once for each machine, because the loss of one proves nothing about another.',
+    victim: 'each machine in turn',
+    kind: 'power',
+    lost: wholeMachines,
+    predicted: 'zone-lost',
+    requires: withoutZones,
+  }),
+  fault({
     id: 'control-planes-lost',
     title: 'Power loss of all control planes',
     description: 'The API is gone for a minute. Pods on workers must keep serving, also when the controllers return.',
@@ -155,7 +174,13 @@ export const machineFaults: readonly FaultSpec[] = [
     predicted: 'pods-without-api',
     // Longer than the 50 s after which the controller-manager takes a silent node for lost (--node-monitor-grace-period).
     holdMs: 60_000,
-    expects: { apiLost: true, headline: 'pod to Service to pod', redundancyMs: 240_000 },
+    expects: {
+      apiLost: true,
+      holderStays: true,
+      headline: 'pod to Service to pod',
+      also: { DNS: 'dns-without-api' },
+      redundancyMs: 240_000,
+    },
     requires: withSeparateWorkers,
   }),
   fault({

@@ -1,5 +1,5 @@
-import { addressMoveMs } from '../../config/outage/entry.js'
-import { type Cluster, nodes, type Role, topologyOf, withRole } from '../../model/cluster.js'
+import { type Cluster, type MachineSpec, nodes, type Role, topologyOf, withRole } from '../../model/cluster.js'
+import { managed } from '../../model/condition.js'
 import { apiEndpoints } from '../../render/endpoint.js'
 import type { VirtualIpManager } from '../../virtual-ip/manager.js'
 import { managers } from '../../virtual-ip/managers.js'
@@ -21,6 +21,10 @@ import { nothing, wholeMachines } from '../what-is-lost.js'
 import { packetFault as fault } from './packet-fault.js'
 
 const everything = { incoming: ['all'], outgoing: ['all'] }
+
+/** Packets to all API servers, or to the one on this machine. */
+const toServers = (cluster: Cluster, on?: MachineSpec): string[] =>
+  apiEndpoints(cluster).flatMap(({ name, address, port }) => (on && name !== on.name ? [] : [`ip daddr ${address} tcp dport ${port}`]))
 
 /** For faults that affect all packets of a machine with this role, including those of its pods. */
 const unlessPods =
@@ -115,11 +119,30 @@ export const networkFaults: readonly FaultSpec[] = [
     drop: () => ({ incoming: ['all'] }),
     lost: nothing,
     predicted: 'holder-deaf',
-    knownToFail: (cluster) => {
-      const { highMs, because } = addressMoveMs(cluster, 'holderDeaf')
-      return Number.isFinite(highMs) ? undefined : because
-    },
     ...holder,
+  }),
+  fault({
+    id: 'holder-without-servers',
+    title: 'Virtual IP holder reaches no API server',
+    description: 'Only the port of the API servers. The other balancers still hear it, and reach all servers.',
+    drop: ({ cluster, machine }) => ({ outgoing: toServers(cluster), loopback: toServers(cluster, machine) }),
+    lost: nothing,
+    predicted: 'holder-cut-off',
+    ...holder,
+    namedOnHosts: (cluster) => (withRole(cluster, 'balancer').some((one) => nodes(cluster).includes(one)) ? nodesNotReady : undefined),
+  }),
+  fault({
+    id: 'apiservers-cut',
+    title: 'No API server accepts connections',
+    description: 'No balancer does better than the holder, so the virtual IP must neither move nor vanish.',
+    victim: 'every control plane',
+    drop: ({ cluster, machine }) => ({ incoming: toServers(cluster, machine), loopback: toServers(cluster, machine) }),
+    lost: nothing,
+    predicted: 'servers-cut',
+    expects: { apiLost: true, holderStays: true, headline: 'pod to Service to pod' },
+    namedOnHosts: 'the API is not available meanwhile',
+    requires: withTwoBalancers,
+    alsoRequires: [withWorkers, managed("it needs quorate's test pods")],
   }),
   fault({
     id: 'etcd-pair-cut',

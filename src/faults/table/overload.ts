@@ -13,7 +13,7 @@ const common = {
   // Longer than the leases of the controllers in every profile.
   holdMs: 20_000,
   settleMs: 3000,
-  expects: { slow: true, redundancyMs: 180_000 },
+  expects: { slow: true, holderStays: true, redundancyMs: 180_000 },
   namedOnHosts: 'it slows down every client of the API',
 } as const
 

@@ -60,6 +60,7 @@ export const checkContent = (committed: Committed): PropertyVerdict => {
 /** Members hashed at the same revision must have the same hash. */
 export const checkHashes = (hashes: readonly MemberHash[]): PropertyVerdict => {
   const findings = new Findings('hashes-equal')
+  if (hashes.length === 1 && hashes[0]?.isOnlyMember) return findings.close('the cluster has only one member')
   const byRevision = new Map<number, MemberHash[]>()
   for (const hash of hashes) byRevision.set(hash.revision, [...(byRevision.get(hash.revision) ?? []), hash])
   let compared = 0

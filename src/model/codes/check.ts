@@ -220,6 +220,9 @@ To investigate:
     'quorate ssh {machine} -- {repair}',
     `If the holder of the virtual IP fails, this balancer does not take over, and clients cannot reach the API.
 
+A balancer that is cut off refuses the address until it reaches an API server again. Examine its firewall and routes:
+  quorate ssh NAME -- journalctl -u quorate-reach-watch -n 20
+
 keepalived: in the state FAULT, the local load balancer does not respond, or the network interface is down. A
 keepalived that hangs has stopped to check the load balancer.
   quorate ssh NAME -- systemctl status keepalived haproxy

@@ -101,7 +101,8 @@ export const drillEnvironment = async (session: Session, scope: DrillScope, prob
     ],
     hashes: async (signal) => {
       const hashes = await compareStores(connections.etcd, { withinMs: 10_000, deadlineMs: 5000, signal })
-      return hashes.map(({ machine, revision, hash }) => ({ member: machine, revision, hash }))
+      const alone = connections.etcd.length === 1 ? { isOnlyMember: true as const } : {}
+      return hashes.map(({ machine, revision, hash }) => ({ member: machine, revision, hash, ...alone }))
     },
     undoOpenFaults: async () => (await undoOpenFaults(scope)).map(({ machine, what, ok }) => ({ what: `${machine}: ${what}`, ok })),
   }

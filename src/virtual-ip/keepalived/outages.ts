@@ -96,7 +96,6 @@ const splitMs = (): Span => span(0, 500, 'each change between the holders resets
 
 export const outages: Outages = {
   holderLost: virtualIpMoveMs,
-  holderDeaf: () => unbounded('the holder still sends its adverts, so it keeps the address'),
   handOver: virtualIpHandOverMs,
   proxyStopped: proxyStoppedMs,
   proxyFrozen: proxyFrozenMs,
