@@ -22,7 +22,7 @@ const project = (name: string, limitMs: number, more = {}) => ({
 const compiled = { setupFiles: 'test/compile.ts' }
 
 /** Virtual machines without hardware support are many times slower. */
-const limitMsOn = (name: string): number => (name.startsWith('vm') ? 120 : 20) * minute
+const limitMsOn = (name: string): number => (name.startsWith('vm') || name === 'whole-drill' ? 120 : 20) * minute
 
 export default defineConfig({
   test: {

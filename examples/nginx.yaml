@@ -1,8 +1,7 @@
 # yaml-language-server: $schema=../schema/cluster-v1alpha1.json
 #
-# nginx instead of haproxy in front of the API servers. Open-source nginx cannot check /readyz. It detects a failed API server only by
-# failed client connections, so it keeps using a server that accepts connections without responding. The predicted outages show which
-# failures this affects.
+# nginx instead of haproxy in front of the API servers. Open-source nginx has no health checks, so a service of quorate checks /readyz
+# for it. Unlike haproxy, it rejects connections for a moment when it restarts.
 #
 #   quorate up examples/nginx.yaml
 apiVersion: quorate.dev/v1alpha1

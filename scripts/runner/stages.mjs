@@ -51,6 +51,7 @@ export const stages = [
   { name: 'vm-kernel', command: prepared('vm-kernel'), minutes: 60, root: true },
   { name: 'vm', owns: of('vm'), minutes: 90, needs: ['bundle', 'vm-kernel'], machines: true },
   { name: 'vm-drill', owns: of('vm-drill'), minutes: 180, needs: ['bundle', 'vm-kernel'], machines: true },
+  { name: 'whole-drill', owns: of('whole-drill'), minutes: 90, needs: ['tools', 'bundle'], machines: true },
   { name: 'years', owns: (file) => of('years')(file) && file !== operatorsFile, minutes: 90, needs: ['bundle'], machines: true },
   { name: 'operators', owns: (file) => file === operatorsFile, minutes: 90, needs: ['bundle', 'old-bundle'], machines: true },
   { name: 's3-server', command: prepared('s3-server'), minutes: 30 },
@@ -65,5 +66,5 @@ export const sets = {
   fixed,
   ci: ['in-use', 'test/changes/unpinned-versions.test.ts'],
   all: [...fixed, 'debian', 'in-use', 'lab', 'upgrade', 'changes'],
-  long: ['vm', 'vm-drill', 'years', 'operators', 's3'],
+  long: ['vm', 'vm-drill', 'whole-drill', 'years', 'operators', 's3'],
 }

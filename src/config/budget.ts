@@ -25,6 +25,7 @@ import {
   keptConnectionMs,
   kubernetesServiceMs,
   usedTooEarlyMs,
+  withNginxChecksMs,
   withoutStoreMs,
 } from './outage/api-server.js'
 import { controllersTakeoverMs, dnsPodLostMs, leaseTakeoverMs, nodeNotReadyMs, podReplacementMs } from './outage/cluster-parts.js'
@@ -51,9 +52,10 @@ const alone = 'there is no other API server'
 const frozenServer = ({ cluster, timing, servers }: Shape): Span => {
   if (servers < 2) return unbounded(alone)
   if (cluster.balancer === 'external') return yours
-  // Open-source nginx detects only failed connections, and these do not fail.
-  if (proxyIn(cluster) === 'nginx') return unbounded('nginx sees only failed connections, not unanswered ones')
-  return backendDetectMs(timing)
+  if (proxyIn(cluster) !== 'nginx') return backendDetectMs(timing)
+  return cluster.observed
+    ? unbounded('nginx sees only failed connections, not unanswered ones')
+    : withNginxChecksMs(backendDetectMs(timing))
 }
 
 /** The etcd member beside an API server ended. The server would accept requests and not respond, so its machine rejects connections. */
@@ -69,7 +71,7 @@ const serverWithoutMember = (shape: Shape): Span => {
 const killedServer = ({ cluster, timing, servers }: Shape): Span => {
   if (servers < 2) return apiServerRestartMs()
   if (cluster.balancer === 'external') return yours
-  return proxyIn(cluster) === 'nginx' ? usedTooEarlyMs() : backendRefusedMs(timing)
+  return proxyIn(cluster) === 'nginx' && cluster.observed ? usedTooEarlyMs() : backendRefusedMs(timing)
 }
 
 /** The machine of one API server is off or cut off: new connections time out. */

@@ -7,6 +7,7 @@ import {
   carrierLostMs,
   kubernetesServiceMs,
   usedTooEarlyMs,
+  withNginxChecksMs,
   withoutStoreMs,
 } from '../config/outage/api-server.js'
 import { controllersTakeoverMs, dnsPodLostMs, leaseTakeoverMs } from '../config/outage/cluster-parts.js'
@@ -39,28 +40,31 @@ const stoppedServer = (t: Timing): Span => slowestOf(apiServerStoppedMs(t), back
  * A server accepts connections and does not respond. The outage lasts until a proxy with health checks detects it. Requests that it already
  * has wait for the client's own timeout.
  */
-const unanswered = (proxy: string | undefined, seen: Span): Span =>
-  proxy === 'nginx' ? unbounded('nginx sees only failed connections, not unanswered ones') : seen
+const unanswered = (cluster: Cluster, seen: Span): Span => {
+  if (proxyOf(cluster) !== 'nginx') return seen
+  return cluster.observed ? unbounded('nginx sees only failed connections, not unanswered ones') : withNginxChecksMs(seen)
+}
 
 /** A server ends and restarts. A proxy with health checks uses it only when it is ready. */
-const returning = (proxy: string | undefined, gone: Span): Span => (proxy === 'nginx' ? slowestOf(gone, usedTooEarlyMs()) : gone)
+const returning = (cluster: Cluster, gone: Span): Span =>
+  cluster.observed && proxyOf(cluster) === 'nginx' ? slowestOf(gone, usedTooEarlyMs()) : gone
 
 /** A frozen API server: the kernel accepts connections, but nothing responds. */
-const frozenServer = (t: Timing, proxy: string | undefined): Span => unanswered(proxy, backendDetectMs(t))
+const frozenServer = (t: Timing, cluster: Cluster): Span => unanswered(cluster, backendDetectMs(t))
 
 /**
  * An API server that cannot reach its member, or whose member accepts connections without serving, accepts requests until /readyz fails.
  */
-const serverWithoutStore = (t: Timing, proxy: string | undefined): Span => unanswered(proxy, withoutStoreMs(t))
+const serverWithoutStore = (t: Timing, cluster: Cluster): Span => unanswered(cluster, withoutStoreMs(t))
 
 /** Stacked etcd: the member beside the API server ended or is frozen. The machine rejects connections, which every proxy detects. */
-const serverWithoutMember = (t: Timing, proxy: string | undefined): Span =>
-  t.etcd.silentMs > 0 ? apiGateMs(t) : serverWithoutStore(t, proxy)
+const serverWithoutMember = (t: Timing, cluster: Cluster): Span => (t.etcd.silentMs > 0 ? apiGateMs(t) : serverWithoutStore(t, cluster))
 
 /** The longest outage of new connections to the endpoint, by the kind of loss. */
 const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
   const t = timingOf(cluster)
   const proxy = proxyOf(cluster)
+  const silent = proxy === 'nginx' && !cluster.observed ? withNginxChecksMs(backendDetectMs(t)) : backendDetectMs(t)
   const several = apiServerCount(cluster) > 1
   const stacked = topologyOf(cluster) === 'stacked'
   const moved = addressMoveMs(cluster, 'holderLost')
@@ -77,14 +81,14 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
     case 'controllers':
       return several ? controllersTakeoverMs(t) : apiServerRestartMs()
     case 'api-server-killed':
-      return several ? returning(proxy, backendRefusedMs(t)) : apiServerRestartMs()
+      return several ? returning(cluster, backendRefusedMs(t)) : apiServerRestartMs()
     case 'api-server-stopped':
-      return several ? returning(proxy, apiServerStoppedMs(t)) : apiServerRestartMs()
+      return several ? returning(cluster, apiServerStoppedMs(t)) : apiServerRestartMs()
     case 'api-server-frozen':
-      return several ? frozenServer(t, proxy) : unbounded('there is no other API server')
+      return several ? frozenServer(t, cluster) : unbounded('there is no other API server')
     case 'api-server-without-store':
       // The server accepts connections; only /readyz reveals the failure.
-      return several ? serverWithoutStore(t, proxy) : unbounded('there is no other API server')
+      return several ? serverWithoutStore(t, cluster) : unbounded('there is no other API server')
     case 'proxy-killed':
       return proxyKilledMs(proxy === 'haproxy')
     case 'proxy-frozen':
@@ -92,18 +96,18 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
     case 'proxy-stopped':
       return addressMoveMs(cluster, 'proxyStopped')
     case 'etcd-leader-lost':
-      return withElection(several ? serverWithoutMember(t, proxy) : unbounded('there is no other API server'))
+      return withElection(several ? serverWithoutMember(t, cluster) : unbounded('there is no other API server'))
     case 'etcd-leader-stuck':
-      return withElection(several ? serverWithoutStore(t, proxy) : unbounded('there is no other API server'))
+      return withElection(several ? serverWithoutStore(t, cluster) : unbounded('there is no other API server'))
     case 'etcd-leader-moved':
       return stacked ? slowestOf(etcdHandOverMs(t), stoppedServer(t)) : etcdHandOverMs(t)
     case 'etcd-leader-stopped':
       // The API server beside it has lost its member in any case.
-      return stacked ? slowestOf(etcdHandOverMs(t), serverWithoutMember(t, proxy)) : etcdHandOverMs(t)
+      return stacked ? slowestOf(etcdHandOverMs(t), serverWithoutMember(t, cluster)) : etcdHandOverMs(t)
     case 'etcd-follower-lost':
-      return stacked ? serverWithoutMember(t, proxy) : nothing('API servers use the other members')
+      return stacked ? serverWithoutMember(t, cluster) : nothing('API servers use the other members')
     case 'holder-lost':
-      return colocated(cluster) ? slowestOf(moved, withElection(backendDetectMs(t))) : moved
+      return colocated(cluster) ? slowestOf(moved, withElection(silent)) : moved
     case 'holder-deaf':
       return slowestOf(holderDeafMs(cluster), spanOf('holder-lost', cluster))
     case 'holder-cut-off':
@@ -115,11 +119,11 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
     case 'holder-stopped':
       return colocated(cluster) ? slowestOf(handedOver, stoppedServer(t), etcdHandOverMs(t)) : inTurn(handedOver, backendRefusedMs(t))
     case 'control-plane-lost':
-      return colocated(cluster) ? slowestOf(moved, withElection(backendDetectMs(t))) : withElection(backendDetectMs(t))
+      return colocated(cluster) ? slowestOf(moved, withElection(silent)) : withElection(silent)
     case 'control-plane-stopped':
       return slowestOf(
         stoppedServer(t),
-        stacked ? serverWithoutMember(t, proxy) : nothing(''),
+        stacked ? serverWithoutMember(t, cluster) : nothing(''),
         etcdElectionMs(t),
         ...(colocated(cluster) && Number.isFinite(handedOver.highMs) ? [handedOver] : []),
       )
@@ -129,7 +133,7 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
       return slowestOf(
         ...(hasVirtualIp(cluster) ? [moved] : []),
         ...(cluster.hosted ? [carrierLostMs(t, cluster.hosted)] : []),
-        withElection(backendDetectMs(t)),
+        withElection(silent),
       )
     case 'pods-entry':
       return podsUseBalancer(cluster) ? spanOf('control-plane-lost', cluster) : kubernetesServiceMs()

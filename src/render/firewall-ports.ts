@@ -3,7 +3,7 @@ import { balancers, type Cluster, type MachineSpec } from '../model/cluster.js'
 import { guestFile } from '../package.js'
 import { udpPortsOf } from '../virtual-ip/connections.js'
 import { managerOf } from '../virtual-ip/managers.js'
-import { reachPort, watchesReach } from './reach-watch.js'
+import { reachPort, watchesReach } from './balancer-watches.js'
 
 type Ports = NonNullable<Cluster['firewall']>['ports']
 

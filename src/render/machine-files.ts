@@ -10,6 +10,7 @@ import { managerOf } from '../virtual-ip/managers.js'
 import { apiGateFiles, needsApiGate } from './api-health-gate.js'
 import { apiSocketFiles } from './api-socket.js'
 import { backupFiles, backupTimer } from './backup.js'
+import { balancerWatchFiles } from './balancer-watches.js'
 import { certificateRenewalFiles, certificatesTimer } from './certificates.js'
 import { cniConfigPath, renderCniConfig } from './cni.js'
 import { containerdFiles } from './containerd.js'
@@ -34,7 +35,6 @@ import { nginxConfigPath, renderNginx } from './nginx.js'
 import { renderNodeLocal } from './node-local.js'
 import type { RenderOptions } from './options.js'
 import { optionalPatches } from './patches.js'
-import { reachWatchFiles, watchesReach } from './reach-watch.js'
 import { networkFiles, networkUnit } from './routes.js'
 import { renderSysctl, sysctlPath } from './sysctl.js'
 import { kubeletLinkScriptPath, kubeletUnitPath, renderKubeletDropIn, renderKubeletUnit, renderProxyDropIn } from './systemd.js'
@@ -73,7 +73,7 @@ const balancerFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, o
   const sessions: ManagedFile[] =
     proxy === 'haproxy' ? [{ path: haproxySessionsPath, content: guestFile('haproxy/shutdown-sessions.lua'), ...reload }] : []
   const proxyFiles = [...sessions, config, renderProxyDropIn(proxy, options), ...socket]
-  const watch = watchesReach(cluster, machine) ? reachWatchFiles(cluster, machine, timing) : []
+  const watch = balancerWatchFiles(cluster, machine, timing)
   return [...proxyFiles, ...watch, ...(managerOf(cluster)?.files.render(cluster, machine, timing, options) ?? [])]
 }
 

@@ -1,4 +1,4 @@
-import { duration, wholeSeconds } from '../base/duration.js'
+import { duration } from '../base/duration.js'
 import { type Cluster, controlPlanes, entriesOf, type MachineSpec } from '../model/cluster.js'
 import { proxyAlivePath, proxyAlivePort, proxyIn } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
@@ -15,14 +15,10 @@ export const renderNginx = (cluster: Cluster, machine: MachineSpec, timing: Timi
   const listen = new Set(
     entriesOf(cluster).map(({ address, port }) => `    listen ${isColocated(cluster, machine) ? address : '0.0.0.0'}:${port};`),
   )
-  const failMs = Math.max(1000, timing.backendCheck.intervalMs * timing.backendCheck.fall)
   const tries = controlPlanes(cluster).length
   return `# Written by quorate; changes here are overwritten.
 #
-# Limitations of open-source nginx compared with haproxy:
-# - It cannot check /readyz. It detects a failed API server only by failed client connections, so each failure costs some clients a
-#   connect timeout. It keeps using a server that accepts connections without responding (frozen, without etcd, stopping).
-# - It cannot close the sessions of a failed API server, or drain a server on command.
+# Open-source nginx has no health checks. quorate-nginx-checks.service makes the firewall reject connections to servers that are not ready.
 include /etc/nginx/modules-enabled/*.conf;
 user www-data;
 worker_processes 2;
@@ -37,11 +33,11 @@ events {
 
 stream {
   upstream apiservers {
-    # Shared by all workers, so that all of them know about a failed server.
+    # Shared by all workers, so that they count connections together. Failures are not counted: they could exclude the only server that is ready.
     zone apiservers 64k;
     least_conn;
 ${controlPlanes(cluster)
-  .map((m) => `    server ${m.address}:${apiServerPort} max_fails=1 fail_timeout=${wholeSeconds(failMs)}s;`)
+  .map((m) => `    server ${m.address}:${apiServerPort} max_fails=0;`)
   .join('\n')}
   }
 

@@ -4,9 +4,9 @@ import { type Cluster, entriesOf, type MachineSpec, nodes } from '../model/clust
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
 import { managers } from '../virtual-ip/managers.js'
+import { balancerWatchUnitsOn } from './balancer-watches.js'
 import { apiServerPort, entryOnNodes } from './endpoint.js'
 import { firewallPortsOn, firewallScript, morePorts } from './firewall-ports.js'
-import { reachWatchUnit, watchesReach } from './reach-watch.js'
 
 export const networkUnit = 'quorate-network.service'
 
@@ -108,7 +108,7 @@ Restart=always
 
 const renderNetworkUnit = (cluster: Cluster, machine: MachineSpec): string => `[Unit]
 Description=Names, kernel settings and routes of the cluster ${cluster.name}
-Wants=network-online.target ${watchUnit}${watchesReach(cluster, machine) ? ` ${reachWatchUnit}` : ''}
+Wants=network-online.target ${[watchUnit, ...balancerWatchUnitsOn(cluster, machine)].join(' ')}
 After=network-online.target
 Before=containerd.service kubelet.service etcd.service haproxy.service nginx.service ${managers.flatMap(({ files }) => files.inNetworkUnit).join(' ')}
 

@@ -4,7 +4,7 @@ import type { MachineFacts } from '../model/observed.js'
 import type { Interrupted } from '../model/plan.js'
 import { problemError } from '../model/problem.js'
 import { apiSocket, apiSocketHolder } from '../render/api-socket.js'
-import { reachWatchUnit, watchesReach } from '../render/reach-watch.js'
+import { balancerWatchUnits, balancerWatchUnitsOn } from '../render/balancer-watches.js'
 import type { VirtualIpManager } from '../virtual-ip/manager.js'
 import { managerOf, managers } from '../virtual-ip/managers.js'
 import { balancerNames, responding, siteOf } from './balancer-site.js'
@@ -22,7 +22,7 @@ const rivalsOf = ({ cluster }: StepContext, spec: MachineSpec, facts: MachineFac
 
 /** Also closes the listening socket of haproxy, because the next load balancer needs its port. The configuration is no longer quorate's. */
 const stopScript = (unit: string): string =>
-  unit === reachWatchUnit
+  balancerWatchUnits.includes(unit)
     ? `systemctl stop ${unit}\n`
     : `systemctl disable --now --quiet ${unit} || exit 1\nrm -f ${recordPath(entryConfigs[unit] ?? '')}\n${unit === 'haproxy.service' ? `systemctl stop ${apiSocket} ${apiSocketHolder} 2>/dev/null\n` : ''}`
 
@@ -75,7 +75,9 @@ export const startBalancer: StepWork = {
 const remainsOf = (ctx: StepContext, facts: MachineFacts): { stopped: string[]; retired: VirtualIpManager[] } => {
   const spec = pick(ctx.cluster.machines, facts.machine)
   const hasManager = hasVirtualIp(ctx.cluster) && spec.roles.includes('balancer')
-  const watch = facts.units[reachWatchUnit] === 'active' && !watchesReach(ctx.cluster, spec) ? [reachWatchUnit] : []
+  const watch = balancerWatchUnits.filter(
+    (unit) => facts.units[unit] === 'active' && !balancerWatchUnitsOn(ctx.cluster, spec).includes(unit),
+  )
   return {
     stopped: [...rivalsOf(ctx, spec, facts), ...watch],
     retired: hasManager ? [] : managers.filter(({ changes }) => changes.isOn(facts)),

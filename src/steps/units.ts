@@ -6,10 +6,10 @@ import type { Interrupted } from '../model/plan.js'
 import { proxyIn } from '../model/proxy.js'
 import { apiGateUnit } from '../render/api-health-gate.js'
 import { apiSocket } from '../render/api-socket.js'
+import { balancerWatchUnits } from '../render/balancer-watches.js'
 import { proxyPlace } from '../render/endpoint.js'
 import { haproxyConfigPath } from '../render/haproxy.js'
 import { nginxConfigPath } from '../render/nginx.js'
-import { reachWatchUnit } from '../render/reach-watch.js'
 import { networkUnit, watchUnit } from '../render/routes.js'
 import { managerOf, managers } from '../virtual-ip/managers.js'
 
@@ -35,7 +35,7 @@ export const managedUnits = [
   'kubelet.service',
   networkUnit,
   watchUnit,
-  reachWatchUnit,
+  ...balancerWatchUnits,
   apiSocket,
   apiGateUnit,
   ...metricsUnits,

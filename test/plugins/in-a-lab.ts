@@ -65,10 +65,10 @@ export const exampleInLab = async (plugin: Plugin) => {
     const url = `http://${from.address}:8080/dial?request=hostname&protocol=http&tries=1&host=${host}&port=${port}`
     return JSON.parse(await lab.ssh(file, from.node, `curl -sS -m 60 --noproxy '*' '${url}'`)).responses?.[0]
   }
-  const expectConnected = async ([one, other], service = 'web.default.svc'): Promise<void> => {
+  const expectConnected = async ([one, other]): Promise<void> => {
     expect(await answerOf(one, other.address, 8080)).toBe(other.name)
     expect(await answerOf(other, one.address, 8080)).toBe(one.name)
-    expect(await answerOf(one, service, 80)).toMatch(/^web-/)
+    expect(await answerOf(one, 'web.default.svc', 80)).toMatch(/^web-/)
   }
   const expectWorking = async (): Promise<void> => {
     await kubectl('rollout', 'status', 'deployment/web', '--timeout=180s')
@@ -106,16 +106,11 @@ export const exampleInLab = async (plugin: Plugin) => {
 
   it('keeps the network of the pods while all control planes are away', async () => {
     const running = await pods()
-    const namesOf = (...words: string[]) => kubectl('get', ...words, '-o', 'jsonpath={.spec.clusterIP}{..nodeName}')
-    const ofDns = await namesOf('pods', '-n', 'kube-system', '-l', 'k8s-app=kube-dns')
-    console.log(`CoreDNS runs on ${ofDns}`)
-    // Without the API, a replica of CoreDNS on a control plane stays in its Service.
-    const service = ofDns.includes('cp-') ? await namesOf('service', 'web') : undefined
     const machines = openLab(await loadOrDefault(file, () => {}), lab.state)
     await Promise.all(['cp-1', 'cp-2', 'cp-3'].map((machine) => machines.powerOff(machine)))
     // Longer than the leases of the plugin, and than its clients wait for the API.
     for (const endMs = Date.now() + 75_000; Date.now() < endMs; await new Promise((resolve) => setTimeout(resolve, 2000)))
-      await expectConnected(running, service)
+      await expectConnected(running)
     await ok('up', file)
     await expectWorking()
   })

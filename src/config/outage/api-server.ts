@@ -1,5 +1,5 @@
 import type { Hosted } from '../../model/cluster.js'
-import { type Span, span } from '../../model/span.js'
+import { inTurn, type Span, span } from '../../model/span.js'
 import type { Timing } from '../../model/timing.js'
 
 type BackendCheck = Pick<Timing['backendCheck'], 'intervalMs' | 'fastIntervalMs' | 'timeoutMs' | 'fall'>
@@ -49,6 +49,9 @@ export const withoutStoreMs = (timing: Timing): Span => {
 
 /** Time that nft takes under CPU contention. */
 const nftStartMs = 150
+
+/** quorate checks the API servers for nginx like haproxy does, but starts curl for each check, and then nft (guest/services/nginx-checks.pl). */
+export const withNginxChecksMs = (seen: Span): Span => inTurn(seen, span(0, 2 * nftStartMs, 'the firewall rejects connections of nginx'))
 
 /**
  * The etcd member of a stacked API server does not respond. The health gate rejects connections to the API server, and the proxy tries the

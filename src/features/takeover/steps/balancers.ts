@@ -6,8 +6,8 @@ import { type Problem, ProblemError, problem, problemError } from '../../../mode
 import { proxyAlivePath, proxyAlivePort } from '../../../model/proxy.js'
 import { holdsEntry } from '../../../observe/machine-facts.js'
 import { apiSocketFiles } from '../../../render/api-socket.js'
+import { balancerWatchUnits } from '../../../render/balancer-watches.js'
 import { haproxyAdminSocket } from '../../../render/haproxy.js'
-import { reachWatchUnit } from '../../../render/reach-watch.js'
 import { networkUnit, watchUnit } from '../../../render/routes.js'
 import type { StepContext } from '../../../steps/context.js'
 import { hideSecrets } from '../../../steps/edits/hide-secrets.js'
@@ -63,7 +63,7 @@ const stage = async (ctx: StepContext, machine: string): Promise<string> => {
   await target.sh(`${keepCopies(ownersFiles(ofEntry, facts))}install -d -m 700 ${folder}\n`, { timeoutMs: 30_000 })
   await target.write([
     // They open the firewall for VRRP by unicast, and let nginx listen on a standby.
-    ...withRecords(files.filter(({ unit }) => unit === networkUnit || unit === watchUnit || unit === reachWatchUnit)),
+    ...withRecords(files.filter(({ unit = '' }) => [networkUnit, watchUnit, ...balancerWatchUnits].includes(unit))),
     ...ofEntry.map((file) => below(partOf(file), file)),
     ...ofEntry.filter((file) => !isCredential(file)).map((file) => below('records', recordOf(file))),
   ])

@@ -1,0 +1,32 @@
+import { readFileSync } from 'node:fs'
+import { beforeAll, expect } from 'vitest'
+import { parse } from 'yaml'
+import { packageFile } from '../../src/package.js'
+import { imageArchives } from '../in-use/images.js'
+import { clusters } from '../lab/clusters.js'
+
+export const exampleSpec = (name: string) => parse(readFileSync(packageFile(`examples/${name}.yaml`), 'utf8')).spec
+
+/** Builds a lab with the application of the tutorial. Returns a function that drills it, and expects every fault and the application to pass. */
+export const drilledLab = (name: string, spec) => {
+  const lab = clusters(name)
+  const file = lab.file(name, spec)
+  beforeAll(async () => {
+    await lab.ok(['image', 'load', '--file', file, (await imageArchives()).nginx, '--name', 'nginx:stable'])
+    await lab.ok(['up', file])
+    await lab.kubectl(file, 'apply', '-f', packageFile('examples/application/web.yaml'))
+    await lab.kubectl(file, 'rollout', 'status', 'deployment/web', '--timeout=180s')
+  })
+  return async (...only: string[]) => {
+    const args = ['drill', file, ...(only.length > 0 ? ['--only', only.join()] : []), '--probe', 'http://web.default.svc/', '-o', 'json']
+    const { exit, out, err } = await lab.run(args, { limitMs: 6_000_000 })
+    console.log(err)
+    expect(exit, err).toBe(0)
+    const report = JSON.parse(out)
+    expect(report.faults.map(({ id }) => id)).toEqual(expect.arrayContaining(only))
+    return report
+  }
+}
+
+/** Faults in which the virtual IP must leave a holder that is cut off, or must stay. */
+export const ofReach = ['holder-deaf', 'holder-without-servers', 'apiservers-cut']
