@@ -2,6 +2,7 @@
 -- haproxy's own "on-marked-down shutdown-sessions" does this at once, which is harmful under CPU contention: a server that responds too late would
 -- lose all sessions, and the clients that reconnect would slow down the next one. So only a server that rejects connections loses its sessions at once.
 -- A server that is slow, frozen or without etcd keeps them for a while. New connections use other servers meanwhile.
+-- A server that shuts down first fails /readyz, then closes its port, and then finishes its requests. It gets the same time for these.
 -- While most servers are slow, all keep their sessions, because clients that reconnect and list again would only add load.
 --
 -- Loaded by haproxy.cfg, which sets
@@ -11,7 +12,9 @@ local interval_ms = 250
 local connecting = math.ceil(tonumber(os.getenv('CONNECT_TIMEOUT_MS')) / interval_ms)
 local keep_s = tonumber(os.getenv('KEEP_SESSIONS_S'))
 
-local function refuses_connections(check) return (check:get_stats().check_status or ''):find('^L4') end
+-- haproxy puts "* " before the result while the next check runs.
+local function result_of(check) return check:get_stats().check_status or '' end
+local function refuses_connections(check) return result_of(check):find('L4') end
 
 -- Are at least half of the servers that accept connections steadily up?
 local function are_others_better(checks)
@@ -27,22 +30,31 @@ local function are_others_better(checks)
   return lead >= 0
 end
 
+-- `down` counts the intervals since the server is down, and `since_answer` those since it has last said that it is not ready.
+local function is_hopeless(state, check, checks)
+  local keep = keep_s * 1000 / interval_ms
+  if state.down <= connecting then return false end
+  if refuses_connections(check) then return state.since_answer == nil or state.since_answer > keep end
+  -- One more second lets a server that shuts down close its port first.
+  return state.down > keep + (state.since_answer and 1000 / interval_ms or 0) and are_others_better(checks)
+end
+
 core.register_task(function()
-  local down = {} -- for how many intervals in a row each server has been down
-  local logged = {} -- once for each time that a server is down
+  local states = {} -- of the servers that are down
   while true do
     core.msleep(interval_ms)
     local checks = core.proxies['readyz'].servers
     for name, server in pairs(core.proxies['apiservers'].servers) do
       local check = checks[name] -- entries without a check have none
       local stats = check and server:get_stats() -- columns of "show stat"
-      down[name] = stats and stats.status:find('^DOWN') and (down[name] or 0) + 1 or 0
-      if down[name] == 0 then logged[name] = nil end
-      if down[name] > connecting and (tonumber(stats.scur) or 0) > 0 then
-        local stays_down = (tonumber(stats.lastchg) or 0) >= keep_s
-        if refuses_connections(check) or (stays_down and are_others_better(checks)) then
-          if not logged[name] then core.Warning(('closing the sessions of %s, which is down'):format(name)) end
-          logged[name] = true
+      local state = stats and stats.status:find('^DOWN') and (states[name] or { down = 0 }) or nil
+      states[name] = state
+      if state then
+        state.down = state.down + 1
+        state.since_answer = result_of(check):find('L7STS') and 0 or state.since_answer and state.since_answer + 1
+        if (tonumber(stats.scur) or 0) > 0 and is_hopeless(state, check, checks) then
+          if not state.logged then core.Warning(('closing the sessions of %s, which is down'):format(name)) end
+          state.logged = true
           server:shut_sess()
         end
       end

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:https'
+import { Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect, type TLSSocket } from 'node:tls'
@@ -14,7 +15,8 @@ import { apiServerTls, listenOnAll } from './other-control-planes.js'
 
 const patience = { timeout: 60_000 }
 
-it('closes the sessions of a slow API server only if most others are ready', async () => {
+/** The real haproxy with one session to each of three servers. */
+const withSessions = async (backendCheck = {}) => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-haproxy-'))
   const tls = await apiServerTls()
   const planes = controlPlanes(stacked())
@@ -28,7 +30,7 @@ it('closes the sessions of a slow API server only if most others are ready', asy
     }),
   )
   const port = await listenOnAll(servers)
-  const timing = { ...fast, backendCheck: { ...fast.backendCheck, timeoutMs: 10_000 } }
+  const timing = { ...fast, backendCheck: { ...fast.backendCheck, timeoutMs: 10_000, ...backendCheck } }
   const config = planes
     .reduce(
       (text, { address }, i) => text.replaceAll(`${address}:6443`, `127.0.0.${i + 2}:${port}`),
@@ -65,6 +67,11 @@ it('closes the sessions of a slow API server only if most others are ready', asy
     const until = failedChecks + (2 * ready.filter((one) => !one).length * cutMs) / downIntervalMs
     await vi.waitFor(() => expect(failedChecks).toBeGreaterThan(until), patience)
   }
+  return { servers, ready, open, alive, forTwiceTheLimit, failedChecks: () => failedChecks }
+}
+
+it('closes the sessions of a slow API server only if most others are ready', async () => {
+  const { ready, open, alive, forTwiceTheLimit } = await withSessions()
   ready.fill(false)
   await forTwiceTheLimit()
   expect(alive()).toEqual(['server 0', 'server 1', 'server 2'])
@@ -76,4 +83,15 @@ it('closes the sessions of a slow API server only if most others are ready', asy
 
   ready[2] = true
   await vi.waitFor(() => expect(alive()).toEqual(['server 1', 'server 2']), patience)
+})
+
+it('closes the sessions of a server that rejects connections, unless it has announced its shutdown', async () => {
+  const { servers, ready, alive, failedChecks } = await withSessions({ cutMs: 600_000 })
+  const closePort = (i: number) => Server.prototype.close.call(servers[i])
+  ready[0] = false
+  await vi.waitFor(() => expect(failedChecks()).toBeGreaterThan(4), patience)
+  closePort(0)
+  closePort(1)
+  await vi.waitFor(() => expect(alive()).not.toContain('server 1'), patience)
+  expect(alive()).toEqual(['server 0', 'server 2'])
 })

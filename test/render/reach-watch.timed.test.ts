@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { beforeEach, expect, it, onTestFinished } from 'vitest'
 import { packageFile } from '../../src/package.js'
-import { freePort } from '../image/registry.js test/client/support/etcd-cluster.ts'
+import { freePort } from '../image/registry.js'
 
 /** The real script among machines that are addresses of loopback. TCP sends nothing to a multicast address, so such a machine never answers. */
 const [own, peer, server, worker] = ['127.0.0.11', '127.0.0.12', '127.0.0.21', '127.0.0.31']
