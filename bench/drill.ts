@@ -1,142 +1,133 @@
-import { type ChildProcess, spawn } from 'node:child_process'
-import { cpus, loadavg, release } from 'node:os'
-import { join } from 'node:path'
+import { cpus } from 'node:os'
 import { parseArgs } from 'node:util'
-import { type Moves, watchMoves } from '../src/operate/commands/watch-moves.js'
-import { measure } from './support/command.js'
-import { drill, inWords, type Row, requireRow, tell } from './support/drills.js'
-import { columns, report } from './support/figures.js'
+import { monotonicMs, pause } from '../src/base/clock.js'
+import { waitForClaims } from '../src/check/wait.js'
+import type { FaultSpec } from '../src/faults/fault.js'
+import { openFault } from '../src/faults/inject/open-fault.js'
+import { faultTable } from '../src/faults/table.js'
+import { findVictims } from '../src/faults/victims.js'
+import { withReader } from '../src/operate/access/target.js'
+import { observing } from '../src/operate/change/claims-work.js'
+import { measuredCluster } from '../src/operate/change/measured-cluster.js'
+import { raisePriority } from '../src/operate/change/raise-priority.js'
+import { windowsOf } from '../src/probes/measure.js'
+import type { MeasuredCluster } from '../src/probes/measured-cluster.js'
+import { startSamplers } from '../src/probes/samplers/start.js'
+import { type Clients, startClients } from '../src/probes/start-clients.js'
+import { tell } from './support/drills.js'
+import { columns, median } from './support/figures.js'
 import { type Settings, withSettings } from './support/guide.js'
-import { type Scratch, withScratch } from './support/scratch.js'
+import { withScratch } from './support/scratch.js'
 
-// Outages of the profile `fast`, and of a cluster as the field's guides describe it (support/guide.ts), by the same faults in the same run; and whether `fast` stays still under load.
-//   --repeat N         runs of each fault on fast; default 5        --guide-repeat N   on guide; default as many
-//   --faults a,b       other faults than those that goals exist for --no-guide         only fast
-//   --keep DIR         records and reports of every run stay there
-//   --saturate MIN     instead: both cores saturated for so long, nothing may move
+// The outage of each single fault, with the timing profiles and with the settings of common guides (support/guide.ts). Unlike a drill, it
+// sends only reads on new connections, so that two processors bear a rate with a fine resolution.
+//   --settings a,b   default fast,standard,guide      --repeat N   runs of each fault; default 3      --faults a,b   other faults
+const usualFaults = [
+  ...['proxy-kill', 'proxy-freeze', 'keepalived-kill', 'holder-power', 'holder-deaf'],
+  ...['apiserver-kill', 'apiserver-freeze', 'etcd-leader-kill', 'etcd-leader-freeze', 'etcd-follower-freeze'],
+  ...['control-plane-power', 'control-plane-isolated', 'control-plane-freeze'],
+]
 const { values: given } = parseArgs({
   options: {
-    repeat: { type: 'string', default: '5' },
-    'guide-repeat': { type: 'string' },
-    faults: { type: 'string' },
-    'no-guide': { type: 'boolean', default: false },
-    keep: { type: 'string' },
-    saturate: { type: 'string' },
+    settings: { type: 'string', default: 'fast,standard,guide' },
+    repeat: { type: 'string', default: '3' },
+    faults: { type: 'string', default: usualFaults.join() },
   },
 })
-
-interface Goal {
-  /** Milliseconds, median of the time from first to last failure. */
-  ms: number
-  probe?: string
-  /** How many times shorter than with the profile guide. */
-  ratio?: number
-  /** No request may fail after one retry. */
-  retry?: true
-}
-
-/** Required results on this kind of computer. The table of faults contains more faults. */
-const goals: Readonly<Record<string, Goal>> = {
-  'apiserver-kill': { ms: 100, retry: true },
-  'proxy-kill': { ms: 100, retry: true },
-  'keepalived-kill': { ms: 100, retry: true },
-  'apiserver-freeze': { ms: 800 },
-  'proxy-freeze': { ms: 800 },
-  'etcd-leader-kill': { ms: 600 },
-  'etcd-leader-freeze': { ms: 600 },
-  'etcd-leader-handover': { ms: 50 },
-  'holder-power': { ms: 400, ratio: 8 },
-  'control-plane-power': { ms: 800, ratio: 8 },
-  'zone-power': { ms: 1000, ratio: 8 },
-  'controller-manager-kill': { ms: 6000, probe: 'controller-manager at work' },
-  'scheduler-kill': { ms: 6000, probe: 'scheduler at work' },
-}
-
-const faults = given.faults?.split(',') ?? Object.keys(goals)
-
-const drillRows = (scratch: Scratch, settings: Settings, repeat: number): Promise<Row[]> =>
-  withSettings(scratch, settings, async (file) => {
-    console.error(`${settings}: ${faults.length} faults, ${repeat} times each`)
-    const runs = await drill(file, faults, repeat, join(given.keep ?? scratch.root, settings))
-    return faults.map((fault) => requireRow(fault, runs, repeat, goals[fault]?.probe))
-  })
-
-const compare = async (scratch: Scratch): Promise<void> => {
-  const fast = await drillRows(scratch, 'fast', Number(given.repeat))
-  const guide = given['no-guide'] ? [] : await drillRows(scratch, 'guide', Number(given['guide-repeat'] ?? given.repeat))
-  const rows = fast.map((now, i) => {
-    const [goal, then] = [goals[now.fault], guide[i]]
-    // An outage below the resolution was not measured, so it counts as that long.
-    const ratio = then && then.span.median / Math.max(now.span.median, now.resolutionMs)
-    const met = goal && now.span.median <= goal.ms && (!goal.retry || now.failedAfterRetry === 0)
-    const ratioMet = goal?.ratio && ratio !== undefined ? ratio >= goal.ratio : undefined
-    return { fault: now.fault, fast: now, guide: then, ratio, goal, met, ratioMet }
-  })
-  const said = (met: boolean | undefined): string => (met === undefined ? 'not measured' : met ? 'met' : 'MISSED')
-  const spanOf = (row: Row): string => `${inWords(row.span)}${row.untilRevert > 0 ? ' until the revert' : ''}`
-  console.error('\nOutage in milliseconds: span from first to last failure, and longest run of failures; median (min..max)')
-  columns([
-    ['fault', 'n', 'fast span', 'fast longest', 'after retry', 'guide span', 'guide longest', 'ratio', 'goal'],
-    ...rows.map(({ fault, fast: a, guide: b, ratio, goal, met, ratioMet }) => [
-      fault,
-      `${a.n}/${b?.n ?? 0}`,
-      spanOf(a),
-      inWords(a.longest),
-      String(a.failedAfterRetry),
-      b ? spanOf(b) : '-',
-      b ? inWords(b.longest) : '-',
-      ratio?.toFixed(1) ?? '-',
-      goal ? `${goal.ms} ${said(met)}${goal.ratio ? `, x${goal.ratio} ${said(ratioMet)}` : ''}` : '',
-    ]),
-  ])
-  console.log(JSON.stringify({ title: 'Outages, fast against guide', at: new Date().toISOString(), ...computer(), rows }, undefined, 2))
-}
-
-const computer = (): Record<string, unknown> => ({
-  cpus: cpus().length,
-  cpuModel: cpus()[0]?.model ?? '',
-  kernel: release(),
-  load: loadavg()[0] ?? 0,
+const faults = given.faults.split(',').map((id) => {
+  const found = faultTable.find((one) => one.id === id)
+  if (!found) throw new Error(`there is no fault ${id}`)
+  return found
 })
 
-/** Busy loops, two for each core, with normal priority. */
-const saturate = (): ChildProcess[] =>
-  Array.from({ length: cpus().length * 2 }, () => spawn('sh', ['-c', 'while :; do :; done'], { stdio: 'ignore' }))
+const rates = { newHz: 20, writeHz: 0, keptHz: 0, http2Hz: 0, directHz: 0, watchHz: 0, readHz: 0, workHz: 0 }
+const resolutionMs = 1000 / rates.newHz
+/** A request that hangs fails after two seconds. The third shows that none has failed. */
+const calmMs = 3000
+const longestHoldMs = 15_000
 
-/** How often each control plane has rejected connections to its API server since its boot. */
-const rejections = async (file: string): Promise<number> => {
-  const told = await Promise.all(
-    ['cp-1', 'cp-2', 'cp-3'].map((name) =>
-      measure(['ssh', '--file', file, name, 'journalctl -u quorate-api-gate -o cat | grep -c ^rejecting; true']),
-    ),
-  )
-  return told.reduce((sum, { out }) => sum + Number(out), 0)
+interface Outage {
+  ms: number
+  /** It lasted until the revert, so it would have been longer. */
+  isLasting: boolean
 }
 
-const still = (scratch: Scratch, minutes: number): Promise<void> =>
-  withSettings(scratch, 'fast', async (file) => {
-    console.error(`fast: ${cpus().length} cores saturated for ${minutes} minutes`)
-    const before = await rejections(file)
-    const loops = saturate()
-    let moves: Moves
-    try {
-      moves = await watchMoves(file, minutes * 60_000, { emit: tell, signal: new AbortController().signal })
-    } finally {
-      for (const loop of loops) loop.kill('SIGKILL')
+const victimsOf = async (access: MeasuredCluster, { victim }: FaultSpec) => {
+  const over = new AbortController()
+  const samplers = startSamplers({ ...access, signal: over.signal })
+  await samplers.ready(20_000)
+  const roles = await samplers.roles().finally(() => over.abort())
+  const { machines } = findVictims(victim, access.cluster, roles, Math.random)
+  if (machines.length === 0) throw new Error(`could not measure: nobody is ${victim}`)
+  return machines
+}
+
+/** From the first to the last failed request since `fromMs`. */
+const awaitOutage = async (clients: Clients, fromMs: number): Promise<Outage> => {
+  for (;;) {
+    await pause(250)
+    const nowMs = monotonicMs()
+    const samples = clients.series(fromMs, nowMs).flatMap((one) => (one.probe === 'new connection' ? one.samples : []))
+    if (samples.filter((one) => one.void).length > 0.2 * samples.length) throw new Error('could not measure: the load client has stalled')
+    const windows = windowsOf(samples.sort((a, b) => a.atMs - b.atMs))
+    const [first, last] = [windows[0], windows.at(-1)]
+    const endMs = last ? (last.toMs ?? nowMs) : fromMs
+    const isLasting = nowMs < endMs + calmMs
+    if (!isLasting || nowMs > fromMs + longestHoldMs + calmMs) return { ms: first ? endMs - first.fromMs : 0, isLasting }
+  }
+}
+
+const measureSettings = (file: string): Promise<Outage[][]> =>
+  withReader(file, { emit: tell, signal: new AbortController().signal }, async (session, { lab }) => {
+    const access = await measuredCluster(session, lab)
+    const looking = await observing(session)
+    const { cluster, fleet } = access
+    const clients = await startClients(access, { rates })
+    const once = async (spec: FaultSpec): Promise<Outage> => {
+      const scope = { cluster, fleet, ...(lab ? { lab } : {}), id: spec.id, undoAfterMs: 90_000 }
+      const fault = await openFault(spec, await victimsOf(access, spec), scope)
+      await fault.prepare()
+      await clients.setRates(rates)
+      await pause(500 + 1000 * Math.random())
+      const { atMs } = await fault.inject()
+      const [effect, outage] = await Promise.all([fault.awaitEffect(20_000), awaitOutage(clients, atMs - resolutionMs)])
+      await clients.setRates({ ...rates, newHz: 1 })
+      await fault.undo()
+      for (const { proven, says } of [effect, await fault.awaitUndone(120_000)]) if (!proven) throw new Error(`${spec.id}: ${says}`)
+      const { ok } = await waitForClaims(looking, { deadlineMs: 180_000, everyMs: 500 })
+      if (!ok) throw new Error(`could not measure: checks still fail after ${spec.id}`)
+      console.error(`  ${spec.id}: ${Math.round(outage.ms)} ms${outage.isLasting ? ', until the revert' : ''}`)
+      return outage
     }
-    const one = (name: string, value: number) => ({ name, unit: '', values: [value], goal: { at: 'most' as const, value: 0 } })
-    report(
-      `Moves of the profile fast within ${minutes} minutes of saturated cores`,
-      [
-        one('moves of the virtual IP', moves.virtualIp),
-        one('elections of etcd', moves.etcdLeader),
-        one('rejections by health gates of API servers', (await rejections(file)) - before),
-      ],
-      { ...moves, ...computer() },
-    )
+    try {
+      await clients.beginSet('outages')
+      const all = faults.map((): Outage[] => [])
+      for (let round = 0; round < Number(given.repeat); round++) for (const [i, spec] of faults.entries()) all[i]?.push(await once(spec))
+      return all
+    } finally {
+      await clients.stop()
+    }
   })
 
+const seconds = (ms: number): string => (ms / 1000).toFixed(ms < 10_000 ? 2 : 0)
+
+const summaryOf = (runs: readonly Outage[]) => {
+  const all = runs.map(({ ms }) => Math.round(ms))
+  const isLasting = 2 * runs.filter((one) => one.isLasting).length > runs.length
+  const range = Math.max(...all) - Math.min(...all) > resolutionMs ? ` (${seconds(Math.min(...all))} to ${seconds(Math.max(...all))})` : ''
+  return { ms: median(all), isLasting, all, words: isLasting ? 'until repaired' : `${seconds(median(all))}${range}` }
+}
+
+// As in a drill.
+raisePriority()
 await withScratch('drill', async (scratch) => {
-  if (given.saturate === undefined) await compare(scratch)
-  else await still(scratch, Number(given.saturate))
+  const settings = given.settings.split(',') as Settings[]
+  const measured: Outage[][][] = []
+  for (const one of settings) measured.push(await withSettings(scratch, one, measureSettings))
+  const outages = faults.map(({ title }, i) => ({ title, each: measured.map((table) => summaryOf(table[i] ?? [])) }))
+  const heads = ['Fault', ...settings.map((one) => (one === 'guide' ? 'Tutorials, s' : `${one}, s`))]
+  const rows = outages.map(({ title, each }) => [title, ...each.map(({ words }) => words)])
+  columns([heads, ...rows])
+  const about = { title: 'Outage of each single fault', at: new Date().toISOString(), cpus: cpus().length, cpu: cpus()[0]?.model }
+  console.log(JSON.stringify({ ...about, settings, resolutionMs, columns: heads, rows, outages }))
 })

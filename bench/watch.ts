@@ -22,7 +22,7 @@ import { countFrom } from './support/settings.js'
 //   QUORATE_BENCH_FILE    the file of a running lab with keepalived, instead of a new one
 //   QUORATE_BENCH_BEFORE  dist/cli/main.js of another version, to compare `quorate --help` with
 const { values, note } = collect()
-const [windowMs, restMs, startMs] = [60_000, 20_000, 16_000]
+const [windowMs, restMs, startMs] = [300_000, 30_000, 16_000]
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
 const { signal } = new AbortController()
 

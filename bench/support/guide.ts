@@ -16,7 +16,7 @@ const guideFlags = `  controlPlane:
         default-unreachable-toleration-seconds: '300'
         shutdown-delay-duration: 0s
         etcd-readycheck-timeout: 2s
-      controllerManager: { leader-elect-lease-duration: 15s, leader-elect-renew-deadline: 10s, leader-elect-retry-period: 2s }
+      controllerManager: { node-monitor-grace-period: 50s, leader-elect-lease-duration: 15s, leader-elect-renew-deadline: 10s, leader-elect-retry-period: 2s }
       scheduler: { leader-elect-lease-duration: 15s, leader-elect-renew-deadline: 10s, leader-elect-retry-period: 2s }
 `
 
@@ -51,7 +51,7 @@ const asInTheGuides = async (file: string): Promise<void> => {
     await on(
       file,
       name,
-      `systemctl stop keepalived haproxy quorate-api.socket
+      `systemctl stop keepalived haproxy quorate-api.socket quorate-reach-watch.service
 # Only quorate's check of the proxy renews this time. If it stayed, quorate would report that keepalived hangs.
 rm -f /run/keepalived-check
 rm -rf /etc/systemd/system/haproxy.service.d /etc/systemd/system/keepalived.service.d

@@ -1,0 +1,58 @@
+import { type ChildProcess, spawn } from 'node:child_process'
+import { cpus, loadavg, release } from 'node:os'
+import { type Moves, watchMoves } from '../src/operate/commands/watch-moves.js'
+import { measure } from './support/command.js'
+import { tell } from './support/drills.js'
+import { report } from './support/figures.js'
+import { withSettings } from './support/guide.js'
+import { type Scratch, withScratch } from './support/scratch.js'
+import { countFrom } from './support/settings.js'
+
+// Whether the profile `fast` causes failovers while all processors are busy.
+//   QUORATE_BENCH_MINUTES=10   for so long
+
+const computer = (): Record<string, unknown> => ({
+  cpus: cpus().length,
+  cpuModel: cpus()[0]?.model ?? '',
+  kernel: release(),
+  load: loadavg()[0] ?? 0,
+})
+
+/** Busy loops, two for each core, with normal priority. */
+const saturate = (): ChildProcess[] =>
+  Array.from({ length: cpus().length * 2 }, () => spawn('sh', ['-c', 'while :; do :; done'], { stdio: 'ignore' }))
+
+/** How often each control plane has rejected connections to its API server since its boot. */
+const rejections = async (file: string): Promise<number> => {
+  const told = await Promise.all(
+    ['cp-1', 'cp-2', 'cp-3'].map((name) =>
+      measure(['ssh', '--file', file, name, 'journalctl -u quorate-api-gate -o cat | grep -c ^rejecting; true']),
+    ),
+  )
+  return told.reduce((sum, { out }) => sum + Number(out), 0)
+}
+
+const still = (scratch: Scratch, minutes: number): Promise<void> =>
+  withSettings(scratch, 'fast', async (file) => {
+    console.error(`fast: ${cpus().length} cores saturated for ${minutes} minutes`)
+    const before = await rejections(file)
+    const loops = saturate()
+    let moves: Moves
+    try {
+      moves = await watchMoves(file, minutes * 60_000, { emit: tell, signal: new AbortController().signal })
+    } finally {
+      for (const loop of loops) loop.kill('SIGKILL')
+    }
+    const one = (name: string, value: number) => ({ name, unit: '', values: [value], goal: { at: 'most' as const, value: 0 } })
+    report(
+      `Moves of the profile fast within ${minutes} minutes of saturated cores`,
+      [
+        one('moves of the virtual IP', moves.virtualIp),
+        one('elections of etcd', moves.etcdLeader),
+        one('rejections by health gates of API servers', (await rejections(file)) - before),
+      ],
+      { ...moves, ...computer() },
+    )
+  })
+
+await withScratch('saturate', (scratch) => still(scratch, countFrom('QUORATE_BENCH_MINUTES', 10)))
