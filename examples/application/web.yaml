@@ -16,8 +16,10 @@ spec:
       labels: { app: web }
     spec:
       # The replicas run in different zones. Zones without a usable worker do not count, and neither do the pods of an earlier version.
+      # With minDomains, a replica waits for a second zone. Otherwise both would stay in one zone after a reboot.
       topologySpreadConstraints:
         - maxSkew: 1
+          minDomains: 2
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: DoNotSchedule
           nodeTaintsPolicy: Honor

@@ -17,7 +17,7 @@ interface Watch {
 }
 
 /** A balancer listens here while it reaches an API server. */
-export const reachPort = 8405
+export const reachPort = 8403
 
 const addressesOf = (machines: readonly MachineSpec[]): string => machines.map(({ address }) => address).join(',')
 

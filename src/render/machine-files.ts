@@ -36,6 +36,7 @@ import { renderNodeLocal } from './node-local.js'
 import type { RenderOptions } from './options.js'
 import { optionalPatches } from './patches.js'
 import { networkFiles, networkUnit } from './routes.js'
+import { shutdownWatchFiles, watchesShutdown } from './shutdown-watch.js'
 import { renderSysctl, sysctlPath } from './sysctl.js'
 import { kubeletLinkScriptPath, kubeletUnitPath, renderKubeletDropIn, renderKubeletUnit, renderProxyDropIn } from './systemd.js'
 import { kubeletConfigPath, kubeletFlagsPath, renderKubeletFlags, renderWorkerKubeletConfig } from './worker-kubelet.js'
@@ -98,6 +99,7 @@ const nodeFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, optio
   ...(options.isHost ? [renderKubeletDropIn(machine.keep?.kubelet)] : []),
   script(kubeletLinkScriptPath, guestFile('services/kubelet-certificate.sh')),
   ...(isControlPlane(machine) ? kubeadmFiles(cluster, machine, timing, options) : workerFiles(cluster, machine, timing, options)),
+  ...(watchesShutdown(cluster, machine) ? shutdownWatchFiles(machine) : []),
   ...(options.lab ? [{ path: labResolvPath, content: renderLabResolv(cluster) }] : []),
   ...(cluster.network.plugin.kind === 'routed'
     ? [{ path: cniConfigPath, content: renderCniConfig(podCidrOf(cluster, machine)), mode: 0o600 }]

@@ -7,6 +7,7 @@ import { managers } from '../virtual-ip/managers.js'
 import { balancerWatchUnitsOn } from './balancer-watches.js'
 import { apiServerPort, entryOnNodes } from './endpoint.js'
 import { firewallPortsOn, firewallScript, morePorts } from './firewall-ports.js'
+import { shutdownWatchUnit, watchesShutdown } from './shutdown-watch.js'
 
 export const networkUnit = 'quorate-network.service'
 
@@ -106,9 +107,15 @@ ExecStart=${libexec}/network-watch
 Restart=always
 `
 
+const watchesOn = (cluster: Cluster, machine: MachineSpec): string[] => [
+  watchUnit,
+  ...balancerWatchUnitsOn(cluster, machine),
+  ...(watchesShutdown(cluster, machine) ? [shutdownWatchUnit] : []),
+]
+
 const renderNetworkUnit = (cluster: Cluster, machine: MachineSpec): string => `[Unit]
 Description=Names, kernel settings and routes of the cluster ${cluster.name}
-Wants=network-online.target ${[watchUnit, ...balancerWatchUnitsOn(cluster, machine)].join(' ')}
+Wants=network-online.target ${watchesOn(cluster, machine).join(' ')}
 After=network-online.target
 Before=containerd.service kubelet.service etcd.service haproxy.service nginx.service ${managers.flatMap(({ files }) => files.inNetworkUnit).join(' ')}
 

@@ -15,6 +15,12 @@ export const renderSysctl = (cluster: Cluster, machine: MachineSpec): string => 
           'net.bridge.bridge-nf-call-iptables = 1',
         ]
       : []),
+    ...(isNode && !machine.keep
+      ? [
+          '# Forget an unanswered connection soon. Otherwise, a new one from the same port goes to the same lost pod for two minutes.',
+          'net.netfilter.nf_conntrack_tcp_timeout_syn_sent = 3',
+        ]
+      : []),
     ...(isNode && cluster.hosted
       ? [
           '# Every node has the endpoint address on its loopback interface, so no node may respond to ARP requests for it.',

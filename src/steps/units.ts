@@ -11,6 +11,7 @@ import { proxyPlace } from '../render/endpoint.js'
 import { haproxyConfigPath } from '../render/haproxy.js'
 import { nginxConfigPath } from '../render/nginx.js'
 import { networkUnit, watchUnit } from '../render/routes.js'
+import { shutdownWatchUnit } from '../render/shutdown-watch.js'
 import { managerOf, managers } from '../virtual-ip/managers.js'
 
 /** Load balancer units with their configuration files. */
@@ -36,6 +37,7 @@ export const managedUnits = [
   networkUnit,
   watchUnit,
   ...balancerWatchUnits,
+  shutdownWatchUnit,
   apiSocket,
   apiGateUnit,
   ...metricsUnits,

@@ -183,7 +183,7 @@ const deafHolder: Rule = {
       const [first] = checks
       if (!first || !balancer.isKnownAsApi || balancer.peers.length === 0 || balancer.instance.tracksMore || balancer.config.partial)
         continue
-      if (!checks.every((check) => check.kind === 'process' || asksOnlyProxy(check))) continue
+      if (!checks.some(asksOnlyProxy) || !checks.every((check) => check.kind === 'process' || asksOnlyProxy(check))) continue
       yield {
         ...at(first.block),
         message: `No check of the instance ${balancer.instance.name} depends on another machine.`,

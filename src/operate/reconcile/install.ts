@@ -50,6 +50,7 @@ export const packagedPrograms = (cluster: Cluster, machine: MachineSpec): string
 const settings = [
   'net.ipv4.tcp_retries2',
   'net.ipv4.ip_forward',
+  'net.netfilter.nf_conntrack_tcp_timeout_syn_sent',
   'net.ipv4.ip_nonlocal_bind',
   'net.ipv4.conf.all.arp_ignore',
   'net.bridge.bridge-nf-call-iptables',
