@@ -96,6 +96,14 @@ describe('the rules for keepalived', () => {
     expect(findingsOfPair(correctedPair(pairOf(parts, holder)))).toEqual([])
   })
 
+  it('warns of a holder that is cut off, if the check asks only the proxy itself', () => {
+    const asking = (url) => findingsOfPair(pairOf({ script: [`script "/usr/bin/curl -fsk --max-time 1 ${url}"`, 'interval 2'] }))
+    const [finding] = asking('http://127.0.0.1:8404/ready')
+    expect(finding).toMatchObject({ rule: 'keepalived/deaf-holder', severity: 'warning' })
+    expect(finding.outages).toContainEqual({ fault: 'holder-deaf', span: 'until repaired' })
+    expect(short(asking('https://localhost:6443/healthz'))).not.toContain('deaf-holder warning')
+  })
+
   it('only warns of a check of the process if nothing shows that the address is that of the API', () => {
     const text = keepalivedConf({ script: ['script "killall -0 haproxy"'] }).replace(' kube', ' VI_1')
     expect(alone(text)).toEqual(['process-check warning'])

@@ -50,8 +50,9 @@ const inFault = ({ report }, id) => report.faults.find((fault) => fault.id === i
 describe.concurrent('a drill with a probe', () => {
   it('says what passed, then what was not tried and the command for it', async () => {
     const result = await drill(world({}), { only: ['apiserver-kill'] })
-    const [passed, , untried, command] = drillSummary(result, pen)
-    expect(passed).toBe(`+ Passed: demo survived the fault that was tried without losing a write, and ${url} kept serving.`)
+    const [passed, basis, untried, command] = drillSummary(result, pen)
+    expect(passed).toBe('+ Passed: demo survived the fault that was tried without losing a write.')
+    expect(basis).toContain(`${url} answered every request.`)
     expect(untried).toMatch(/^ {2}Not tried: the loss of lb-1, .*; \d+ other faults\.$/)
     expect(command).toBe('  To try more, run: quorate drill demo')
     expect(exitStatusOf(result.report)).toBe(0)
@@ -63,7 +64,8 @@ describe.concurrent('a drill with a probe', () => {
     const result = await drill(world({ 'worker-power': { application: { outageMs: 1500, every: 2 } } }), { only: ['worker-power'] })
     const { times, applications } = inFault(result, 'worker-power')
     expect(times.healedMs - times.effectiveMs).toBeGreaterThan(1500)
-    expect(applications).toMatchObject([{ verdict: 'pass', limitMs: 27_000, causes: [{ kind: 'replica-lost' }] }])
+    expect(applications).toMatchObject([{ verdict: 'pass', limitMs: 23_500, causes: [{ kind: 'replica-lost' }] }])
+    expect(summaryOf(result.report).basis).toMatch(/at worst, [45]\d % of its requests failed for 1\.\d+ s \(worker-power\)\.$/)
   })
 
   it('fails an application that is down until the revert, names the cause in every format, and leaves the verdict of the cluster', async () => {
@@ -72,7 +74,7 @@ describe.concurrent('a drill with a probe', () => {
     const { report } = result
     expect(report.faults.map(({ verdict }) => verdict)).toEqual(['pass', 'pass', 'pass'])
     expect(report.applications).toMatchObject([{ says: 'failed in zone-power' }])
-    expect(inFault(result, 'zone-power').applications[0].limitMs).toBe(34_600)
+    expect(inFault(result, 'zone-power').applications[0].limitMs).toBe(36_100)
     expect([exitStatusOf(report), summaryOf(report).label]).toEqual([4, 'Application failed'])
     for (const text of [drillSummary(result, pen).join('\n'), reportHtml(report), reportMarkdown(report), reportJunit(report)]) {
       expect(text).toContain('it has one replica, on w-1')

@@ -141,7 +141,16 @@ describe('the faults of a cluster', () => {
   it('include an outage by design only on request', () => {
     expect(planOf(pacemaker, false, { only: ['network'] }).why['corosync-all-cut']).toContain('until the revert')
     expect(planOf(pacemaker, false, { only: ['corosync-all-cut'] }).ids).toContain('corosync-all-cut')
-    expect(planOf(keepalived, true).why['holder-deaf']).toContain('--only')
-    expect(planOf(keepalived, true, { only: ['holder-deaf'] }).ids).toContain('holder-deaf')
+  })
+
+  it('include those that cut the holder off, with every manager', () => {
+    for (const cluster of [keepalived, pacemaker])
+      expect(planOf(cluster, true).ids).toEqual(expect.arrayContaining(['holder-deaf', 'holder-without-servers']))
+  })
+
+  it('take each machine in turn if there are no zones', () => {
+    const zoneless = { ...keepalived, machines: keepalived.machines.map(({ zone: _, ...machine }) => machine) }
+    expect(planOf(zoneless, true).ids.filter((id) => id === 'machine-power')).toHaveLength(zoneless.machines.length)
+    expect(planOf(keepalived, true).ids).not.toContain('machine-power')
   })
 })

@@ -98,7 +98,8 @@ describe('victims', () => {
         const { machines } = findVictims(spec.victim, cluster, own, randomOf(3), zonesOf(cluster)[0])
         expect(new Set(machines).size).toBe(machines.length)
         expect(machines.every((m) => cluster.machines.includes(m))).toBe(true)
-        if (spec.victim !== 'nothing' && spec.category !== 'control') expect(machines.length, spec.id).toBeGreaterThan(0)
+        if (!['nothing', 'each machine in turn'].includes(spec.victim) && spec.category !== 'control')
+          expect(machines.length, spec.id).toBeGreaterThan(0)
       }
   })
 })

@@ -29,7 +29,8 @@ it('installs Pacemaker only on its balancers, and no keepalived', () => {
 })
 
 it('opens the port of Corosync only on balancers, and not for pods', () => {
-  expect(morePorts(cluster, lb)).toEqual({ MORE_PORTS: '"udp:5405:10.99.0.1,10.99.0.2,10.99.0.3,10.99.0.9"' })
+  const machines = '10.99.0.1,10.99.0.2,10.99.0.3,10.99.0.9'
+  expect(morePorts(cluster, lb)).toEqual({ MORE_PORTS: `"tcp:8403:${machines} udp:5405:${machines}"` })
   expect(firewallScript(cluster, lb)).toContain('$MORE_PORTS')
   expect(morePorts(cluster, worker)).toEqual({})
 })

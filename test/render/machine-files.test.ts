@@ -18,6 +18,8 @@ const everywhere = [
   '/usr/local/libexec/quorate/network-watch',
 ]
 const node = [
+  '/etc/systemd/system/quorate-shutdown-watch.service',
+  '/usr/local/libexec/quorate/shutdown-watch',
   '/etc/cni/net.d/10-quorate.conflist',
   '/etc/containerd/certs.d/_default/hosts.toml',
   '/etc/containerd/config.toml',
@@ -59,6 +61,8 @@ const proxy = [
   '/usr/local/libexec/quorate/proxy-ended',
 ]
 const virtualIp = [
+  '/etc/systemd/system/quorate-reach-watch.service',
+  '/usr/local/libexec/quorate/reach-watch',
   '/etc/keepalived/keepalived.conf',
   '/etc/systemd/system/keepalived.service.d/quorate.conf',
   '/usr/local/libexec/quorate/proxy-health-check',
