@@ -89,6 +89,17 @@ it('reports how long a holder kept the address after its thaw', () => {
   ])
 })
 
+it('fails if the address moves or vanishes while no balancer can do better', () => {
+  const verdictWith = (...owners) => judged({ virtualIp: holdersOf({ mayHold: ['a', 'b'], owners, moments, holderStays: true }) })
+  const untilMs = moments.brokenMs + 500
+  expect(verdictWith({ label: 'a', fromMs: 0, toMs: endMs })).toEqual(['pass'])
+  expect(verdictWith({ label: 'a', fromMs: 0, toMs: untilMs })).toEqual(['fail', 'virtual-ip-left'])
+  expect(verdictWith({ label: 'a', fromMs: 0, toMs: untilMs }, { label: 'b', fromMs: untilMs, toMs: endMs })).toEqual([
+    'fail',
+    'virtual-ip-left',
+  ])
+})
+
 it('expects no holder without a majority, and the service back after the revert', () => {
   const fault = (gapMs: number) => ({ apiExpected: 'unreachable' as const, virtualIp: { gapMs, splitMs: 0, possibleSplitMs: 0 } })
   expect(judged(fault(5000), { failed: 50, returnedMs: 7000 })).toEqual(['pass'])

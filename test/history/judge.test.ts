@@ -83,3 +83,10 @@ describe('the result', () => {
     expect(verdict.properties.find((one) => one.property === 'register-linearizable')).toMatchObject({ verdict: 'unknown' })
   })
 })
+
+it('needs a second hash unless the cluster has only one member', () => {
+  const history = simulate({ seed: 3, operations: 100, clients: 3, registers: 2, revisions: true, lost: 0, refused: 0 })
+  const [hash] = history.hashes
+  expect(judgeHistory({ ...history, hashes: [hash] }).verdict).toBe('unknown')
+  expect(judgeHistory({ ...history, hashes: [{ ...hash, isOnlyMember: true }] }).verdict).toBe('valid')
+})

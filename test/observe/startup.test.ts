@@ -1,4 +1,6 @@
 import { expect, it } from 'vitest'
+import { startupClaims } from '../../src/check/startup.js'
+import { emptyObserved } from '../../src/observe/cluster-facts.js'
 import { parseStartup } from '../../src/observe/startup.js'
 import { renderCniConfig } from '../../src/render/cni.js'
 import { pauseImage } from '../../src/render/containerd.js'
@@ -49,4 +51,15 @@ it.each([
 
 it('concludes nothing from an answer that was cut off', () => {
   expect(parseStartup(demo, machine, healthy[0])).toEqual({ machine: 'cp-1', error: 'the answer is incomplete' })
+})
+
+it('lets check name a node without a graceful shutdown', () => {
+  const cluster = { ...demo, machines: [machine] }
+  const { evaluate } = startupClaims.find(({ id }) => id === 'machines/startup')
+  const resultOf = (lines) => evaluate(cluster, emptyObserved('demo'), { startup: [parseStartup(cluster, machine, lines.join('\n'))] })
+  expect(resultOf(healthy).notes).toBeUndefined()
+  expect(resultOf(['abrupt', ...healthy])).toMatchObject({
+    verdict: 'True',
+    notes: [expect.stringContaining('no graceful node shutdown on cp-1')],
+  })
 })

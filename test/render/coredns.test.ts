@@ -1,0 +1,22 @@
+import { expect, it } from 'vitest'
+import { corednsObjects } from '../../src/render/coredns.js'
+import { demo } from '../demo.js'
+
+const planes = demo.machines.filter(({ roles }) => !roles.includes('worker'))
+const worker = (n, more = {}) => ({ name: `w-${n}`, address: `10.99.0.3${n}`, roles: ['worker'], ...more })
+const podOn = (workers, replicas = 2) =>
+  corednsObjects({ ...demo, dns: { ...demo.dns, replicas }, machines: [...planes, ...workers] }).find(({ kind }) => kind === 'Deployment')
+    .spec.template.spec
+
+it.each([2, 3])('keeps %i replicas off the control planes, and on both of two workers', (replicas) => {
+  const { affinity, topologySpreadConstraints } = podOn([worker(1), worker(2)], replicas)
+  expect(JSON.stringify(affinity)).toContain('"key":"node-role.kubernetes.io/control-plane","operator":"DoesNotExist"')
+  expect(topologySpreadConstraints[0]).toMatchObject({ whenUnsatisfiable: 'DoNotSchedule', minDomains: 2 })
+})
+
+it('uses the control planes if fewer than two workers accept a replica', () => {
+  for (const workers of [[], [worker(1)], [worker(1), worker(2, { taints: ['dedicated=db:NoSchedule'] })]]) {
+    const { affinity, topologySpreadConstraints } = podOn(workers)
+    expect([affinity, topologySpreadConstraints[0].minDomains]).toEqual([undefined, undefined])
+  }
+})
