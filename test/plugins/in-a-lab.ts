@@ -73,7 +73,8 @@ export const exampleInLab = async (plugin: Plugin) => {
   const expectWorking = async (): Promise<void> => {
     await kubectl('rollout', 'status', 'deployment/web', '--timeout=180s')
     await vi.waitFor(async () => expectConnected(await pods()), patience)
-    await ok('check', file)
+    // After a power loss, `up` does not wait for the readiness probes of the plugin on control planes.
+    await vi.waitFor(() => ok('check', file), { timeout: 60_000, interval: 3000 })
   }
 
   inOrder()
