@@ -36,6 +36,10 @@ describe('adopt', () => {
     expect(loadCluster(text, 'cluster.yaml').problems.filter(({ severity }) => severity === 'error')).toEqual([])
   })
 
+  it.each(['ubuntu 22.04', 'ubuntu 24.10', 'ubuntu 26.04', 'debian 12'])('accepts %s', (os) => {
+    expect(adopt({ os }).ways).toEqual([])
+  })
+
   it('records a kubelet that is three minor versions behind', () => {
     const { text, ways } = adopt({ worker: 'v1.30.2' })
     expect(ways).toEqual([])
