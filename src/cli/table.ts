@@ -57,6 +57,7 @@ import { metricsConfig } from './commands/metrics-config.js'
 import { plan } from './commands/plan.js'
 import { preflight } from './commands/preflight.js'
 import { recover } from './commands/recover.js'
+import { report } from './commands/report.js'
 import { restore } from './commands/restore.js'
 import { secretsRotateKey } from './commands/secrets-rotate-key.js'
 import { setAsideList, setAsidePrune } from './commands/set-aside.js'
@@ -124,6 +125,7 @@ export const commands: readonly CommandSpec[] = [
   setAsidePrune,
   drill,
   heal,
+  report,
   judge,
   imageLoad,
   imageList,
@@ -164,7 +166,7 @@ export const sections: readonly HelpSection[] = [
   { title: 'Test failover', words: ['drill', 'heal', 'judge'] },
   { title: 'Access a cluster', words: ['kubectl', 'kubeconfig', 'image', 'ssh'] },
   { title: 'Run a program on one machine at a time', words: ['elect', 'elect-status'] },
-  { title: 'Help', words: ['explain', 'completion', 'version'] },
+  { title: 'Help', words: ['explain', 'report', 'completion', 'version'] },
 ]
 
 /** Purpose of each first word, for commands and groups. */

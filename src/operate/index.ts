@@ -2,6 +2,7 @@
 
 export { rotateKey } from '../features/encryption/operate/rotate-key.js'
 export { type MetricsConfig, metricsConfig } from '../features/metrics/operate.js'
+export { bugReport } from './bug-report/collect.js'
 export { adopt } from './commands/adopt.js'
 export { advise } from './commands/advise.js'
 export { apply, up } from './commands/apply.js'

@@ -92,7 +92,7 @@ programs, which takes some minutes. Saving its own text would overwrite your edi
   'Q4999 unexpected-error': {
     title: 'Unexpected error',
     message: 'unexpected error: {reason}',
-    remedy: 'run the command again with --verbose and report the output',
+    remedy: 'run the command again with --verbose, and report its output together with the archive that quorate report writes',
     explain: `This is a defect in quorate. It is safe to run the same command again. With --verbose, quorate prints where
 the error comes from. The output contains no keys or tokens.`,
     exit: 1,

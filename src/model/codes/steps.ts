@@ -4,7 +4,8 @@ export const stepCodes = {
   'Q4001 unexpected-step-error': {
     title: 'Unexpected error in a step',
     message: 'unexpected error: {reason}',
-    remedy: 'run the same command again; it continues where it stopped. If it fails again, report the error with the journal',
+    remedy:
+      'run the same command again; it continues where it stopped. If it fails again, report the error with the archive that quorate report writes',
     explain: `This is a defect in quorate or a problem of this computer, not of your file. It is safe to run the same
 command again: each step checks the current state first.
 

@@ -1,0 +1,26 @@
+#!/bin/sh
+# Prints the system of this machine and the last lines of the logs of the cluster's own programs, for a bug report. Runs over SSH, and changes nothing.
+# Logs of applications, audit logs and files with keys are never read.
+#   lines  how many of each log
+: "${lines:?}"
+exec 2>&1
+show() {
+  echo "=== $*"
+  timeout 10 "$@"
+}
+
+show cat /etc/os-release
+show uname -srm
+show cat /usr/local/share/quorate/versions
+show df -hP / /var/lib/etcd /var/lib/containerd
+show ip -brief address
+show systemctl --no-pager --failed
+for unit in kubelet containerd etcd haproxy nginx keepalived corosync pacemaker 'quorate-*'; do
+  show journalctl --no-pager --quiet --output short-iso --lines "$lines" --unit "$unit"
+done
+for program in etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy coredns; do
+  # The two newest, because the previous one tells why a program has ended.
+  # shellcheck disable=SC2012 # The kubelet chooses these names.
+  ls -t /var/log/pods/kube-system_"$program"-*/"$program"/*.log 2>/dev/null | head -n 2 | while read -r log; do show tail -n "$lines" "$log"; done
+done
+exit 0

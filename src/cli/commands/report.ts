@@ -1,0 +1,31 @@
+import { clusterFile, fileArgument } from '../cluster-file.js'
+import { defineCommand } from '../command.js'
+import { outputFlag, printStructured } from '../output/format.js'
+
+export const report = defineCommand({
+  path: 'report',
+  summary: 'Write an archive for a bug report',
+  about:
+    "Collects the versions, the cluster file, the results of all checks, the end of the journal, and the last lines of the logs of the cluster's programs on each machine. It reads no key, no Secret and no log of an application, and hides passwords, tokens and the values of charts. Names and addresses stay, so read the archive before you send it. What cannot be collected is listed, so the command also works with a broken file or cluster.",
+  arguments: [fileArgument],
+  flags: [
+    { flags: '--to <file>', about: 'Path of the archive. Default: quorate-report-TIME.tar.gz' },
+    outputFlag(['text', 'json', 'yaml'], 'The path and the content of the archive'),
+  ],
+  examples: [
+    { run: 'quorate report', why: 'after an unexpected error' },
+    { run: 'quorate report prod --to /tmp/prod.tar.gz', why: 'of a cluster by its name' },
+  ],
+  changes: 'Writes the archive.',
+  exits: [0, 1, 130],
+  run: async ({ args, flags }, context) => {
+    const [verbs, { resolve }] = await Promise.all([context.load.verbs(), import('node:path')])
+    const name = flags.to ?? `quorate-report-${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}.tar.gz`
+    const path = resolve(context.cwd, String(name))
+    const written = await verbs.bugReport(clusterFile(args[0], context), path, { emit: () => {}, signal: context.signal })
+    if (await printStructured(written, flags.output, context)) return 0
+    for (const what of written.missing) context.err.write(`not included: ${what}\n`)
+    context.out.write(`${path}: ${written.files.length} files. Read them before you send it: tar -xOzf ${path} | less\n`)
+    return 0
+  },
+})
