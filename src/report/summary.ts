@@ -29,6 +29,9 @@ export interface Summary {
 
 const drilled = (report: DrillReport): FaultReport[] => report.faults.filter((one) => one.control === undefined)
 
+/** No failover can help, so the outage lasts as long as the fault. */
+const meetsAll = ({ id, apiExpected }: FaultReport): boolean => apiExpected === 'slow' || id === 'everything-power'
+
 const nameOf = (one: DomainReport): string =>
   one.kind === 'component' ? one.domain : one.kind === 'zone' ? `zone ${one.domain}` : one.domain
 
@@ -143,16 +146,17 @@ export const summaryOf = (report: DrillReport): Summary => {
   const unsafe = report.faults.filter((one) => one.safety.verdict === 'violated').length
   const acknowledgedWrites = report.faults.reduce((sum, one) => sum + one.safety.acknowledgedWrites, 0)
   let worst: Summary['worst']
-  for (const fault of own.filter(({ apiExpected }) => apiExpected !== 'unreachable')) {
+  for (const fault of own.filter((one) => one.apiExpected !== 'unreachable' && !meetsAll(one))) {
     const probe = headlineOf(fault)
     if (probe && (!worst || probe.spanMs > worst.probe.spanMs)) worst = { fault, probe }
   }
   const controls = controlsOf(report.faults)
   const clients = worst?.probe.probe === 'new connection' ? 'on a new connection' : `of the class "${worst?.probe.probe}"`
+  const apart = own.some(meetsAll) ? 'where a failover can help, ' : ''
   const longest = worst
     ? worst.probe.spanMs < 0.5
-      ? `; no request ${clients} failed`
-      : `; the longest outage ${clients} was ${milliseconds(worst.probe.spanMs)} (${within(worst.fault.title)})`
+      ? `; ${apart}no request ${clients} failed`
+      : `; ${apart}the longest outage ${clients} was ${milliseconds(worst.probe.spanMs)} (${within(worst.fault.title)})`
     : ''
   const uncertain = report.faults.filter((one) => one.safety.verdict === 'unknown').length
   const safety =
