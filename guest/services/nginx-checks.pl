@@ -23,7 +23,9 @@ my $longest_rejection = ceil(3 * (2 * $interval + $timeout)) . 's';
 
 # Like a probe of the kubelet, this sends no secret and does not verify the certificate.
 sub ready_servers {
-  my @options = (qw(-q -sk --no-progress-meter --noproxy * --parallel --parallel-immediate -w), '%{http_code} %{remote_ip}\n');
+  my @options = (qw(-q -sk --http1.1 --no-progress-meter --noproxy * --parallel --parallel-immediate -w), '%{http_code} %{remote_ip}\n');
+  # The request fills a whole packet, so that it fails on a path that loses large ones.
+  push @options, '-H', 'X-Padding: ' . 'x' x 1500;
   my @limits = ('--connect-timeout', $interval, '-m', $interval + $timeout);
   open my $curl, '-|', 'curl', @options, @limits, map { ('-o', '/dev/null', "https://$_:$port/readyz") } @servers or die "curl: $!\n";
   return map { /^200 (\S+)/ ? ($1 => 1) : () } <$curl>;

@@ -41,7 +41,11 @@ restarted() {
   now
   local until=$((us + restart_ms * 1000))
   while ((us < until)); do
-    case $(systemctl is-active "$unit.service") in inactive | failed) return 1 ;; esac
+    case $(systemctl is-active "$unit.service") in
+      inactive | failed) return 1 ;;
+      # nginx closes its port first, and then waits for its connections.
+      deactivating) [[ $(systemctl show --property SubState --value "$unit.service") != stop ]] || return 1 ;;
+    esac
     read -r -t 0.050 -u 4
     probe
     (($? == 2)) || return 0

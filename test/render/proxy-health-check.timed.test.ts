@@ -40,7 +40,7 @@ beforeEach(async () => {
 
 /** Replaces systemctl with a program that returns this state of the proxy's unit. */
 const systemdSays = (state: string): Promise<void> =>
-  writeFile(join(dir, 'systemctl'), `#!/bin/sh\n: > ${dir}/asked\n[ "$*" = "is-active haproxy.service" ] && echo ${state}\n`, {
+  writeFile(join(dir, 'systemctl'), `#!/bin/sh\n: > ${dir}/asked\n[ "$*" = "is-active haproxy.service" ] && echo ${state} || echo stop\n`, {
     mode: 0o755,
   })
 
@@ -81,7 +81,7 @@ describe('the check of the proxy', () => {
     expect([exit, asked, stderr]).toEqual([0, 4, ''])
   })
 
-  it.each(['inactive', 'failed'])('fails at once if nothing listens and the proxy is %s', async (state) => {
+  it.each(['inactive', 'failed', 'deactivating'])('fails at once if nothing listens and the proxy is %s', async (state) => {
     await stopServer()
     await systemdSays(state)
     // Longer than the test may take.

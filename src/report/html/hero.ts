@@ -61,7 +61,7 @@ ${!score.void && html`<div class="gauge">${gauge(score.value, score.cap)}<div cl
 </section>
 <div class="tiles">
 ${tile(`${faults.passed} of ${faults.total}`, 'faults passed', controls)}
-${tile(worst ? milliseconds(worst.probe.spanMs) : '-', 'longest outage', worst ? `${worst.probe.probe}, ${inSentence(worst.fault.title)}; ${within} of ${faults.total} within their prediction` : 'nothing was measured')}
+${tile(worst ? milliseconds(worst.probe.spanMs) : '-', 'longest failover', worst ? `${worst.probe.probe}, ${inSentence(worst.fault.title)}; ${within} of ${faults.total} within their prediction` : 'nothing was measured')}
 ${tile(summary.unsafe > 0 ? plural(summary.unsafe, 'fault') : '0 lost', summary.unsafe > 0 ? 'with lost or corrupted writes' : 'acknowledged writes', `of ${count(summary.acknowledgedWrites)}, checked at every API server and etcd member`)}
 ${tile(`${domains.proven} of ${domains.total}`, 'failure domains proven', domains.disproved > 0 ? `${domains.disproved} disproved, ${domains.open} not proven` : domains.open > 0 ? `${domains.open} not proven` : 'the cluster survived the loss of each')}
 </div>
