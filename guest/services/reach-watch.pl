@@ -68,8 +68,9 @@ sub offer_to_peers {
   1 while $listener && $listener->accept;
 }
 
-# Like a probe of the kubelet, this sends no secret and does not verify the certificate.
-sub is_own_server_ready { return 0 == system qw(curl -q -fsk --noproxy * -m 5 -o /dev/null), "https://$own_server/readyz" }
+# Like a probe of the kubelet, this sends no secret and does not verify the certificate. The check etcd waits two seconds, and
+# etcd-readiness tells the same sooner.
+sub is_own_server_ready { return 0 == system qw(curl -q -fsk --noproxy * -m 5 -o /dev/null), "https://$own_server/readyz?exclude=etcd" }
 
 my $published = '';
 
