@@ -22,6 +22,7 @@ import { withScratch } from './support/scratch.js'
 //   --settings a,b   timing profiles, and `guide` for kubeadm's defaults (support/guide.ts); default fast,standard,guide
 //   --faults a,b     default: all faults of the category overload
 //   --mild           less overload than in a drill
+// A fault that is named several times runs as often.
 const { values: given } = parseArgs({
   options: { settings: { type: 'string', default: 'fast,standard,guide' }, faults: { type: 'string' }, mild: { type: 'boolean' } },
 })
@@ -52,6 +53,7 @@ const heads = [
   'Virtual IP moves',
   'Restarts',
   'Gates closed',
+  'Nodes not ready',
   'Connections rejected, %',
   `Watches cut, of ${watches}`,
   'Reads not answered in 2 s, %',
@@ -99,7 +101,9 @@ const measureFault = async (access: MeasuredCluster, series: Samples, spec: Faul
   const share = (count: number): string => String(Math.ceil((100 * count) / valid.length))
   const failed = valid.filter((one) => !one.ok)
   const rejected = failed.filter(isRejected).length
-  const counted = (['etcdLeader', 'controllers', 'virtualIp', 'restarts', 'gates'] as const).map((name) => after[name] - before[name])
+  const counted = (['etcdLeader', 'controllers', 'virtualIp', 'restarts', 'gates', 'deadNodes'] as const).map(
+    (name) => after[name] - before[name],
+  )
   return [...counted.map(String), share(rejected), String(cut), share(failed.length - rejected), ((calmAtMs - toMs) / 1000).toFixed(1)]
 }
 

@@ -5,7 +5,7 @@ import { balancers, controlPlanes, type MachineSpec } from '../../src/model/clus
 import type { MeasuredCluster } from '../../src/probes/measured-cluster.js'
 
 /** Events since the start of a cluster. They come from its own counters and logs, because samples miss events while it is slow. */
-export type Counters = Record<'etcdLeader' | 'controllers' | 'virtualIp' | 'restarts' | 'gates', number>
+export type Counters = Record<'etcdLeader' | 'controllers' | 'virtualIp' | 'restarts' | 'gates' | 'deadNodes', number>
 
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0)
 
@@ -26,6 +26,13 @@ export const awaitLeaders = (access: MeasuredCluster, after: number): Promise<tr
       throw new Error('could not measure: a controller has no leader a minute after the overload')
     },
   )
+
+const deadNodesOf = async ({ connections }: MeasuredCluster): Promise<number> => {
+  const path = '/api/v1/namespaces/default/events'
+  type Event = KubernetesObject & { reason: string; count?: number }
+  const { items } = await connections.anyServer.ask((client, signal) => client.list<Event>(path, { signal, deadlineMs: 10_000 }))
+  return sum(items.map(({ reason, count = 1 }) => (reason === 'NodeNotReady' ? count : 0)))
+}
 
 /** Throws if a counter cannot be read. */
 export const readCounters = async (access: MeasuredCluster): Promise<Counters> => {
@@ -52,6 +59,7 @@ export const readCounters = async (access: MeasuredCluster): Promise<Counters> =
     virtualIp: sum(holders),
     restarts: sum(restarts),
     gates: sum(gates),
+    deadNodes: await deadNodesOf(access),
   }
 }
 
