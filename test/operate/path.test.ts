@@ -93,7 +93,7 @@ const exceptions = {
 const changeNoCluster = [
   ...['init', 'config validate', 'config defaults', 'config schema', 'config explain', 'doctor', 'explain', 'completion', 'version'],
   ...['bundle build', 'bundle list', 'bundle versions', 'bundle verify', 'bundle export', 'bundle import', 'bundle prune'],
-  'advise',
+  ...['advise', 'report'],
   ...['preflight', 'plan', 'status', 'check', 'machines', 'machine list', 'certs list', 'set-aside list', 'judge', 'kubeconfig'],
   ...['etcd status', 'etcd members', 'etcd snapshot', 'backup create', 'backup list', 'backup verify', 'image list', 'image prune'],
   'metrics config',
