@@ -1,7 +1,5 @@
 import type { Cluster, TimingName } from '../model/cluster.js'
-import { proxyIn } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
-import { managerOf } from '../virtual-ip/managers.js'
 
 const fast: Timing = {
   name: 'fast',
@@ -24,7 +22,7 @@ const fast: Timing = {
   // Not shorter than an election: until it is over, no API server can reach etcd, and those that recover in a moment must not be marked
   // down. With 300 ms this happened, and all traffic went to the server whose member was frozen.
   etcd: { heartbeatMs: 50, electionMs: 500, readyCheckMs: 500, lookMs: 100, silentMs: 300 },
-  // A leader that cannot renew its lease exits. With less time, a slow disk or a few expensive lists are enough for that.
+  // A leader that cannot renew its lease exits. With 3 s, a slow disk or a few expensive lists are enough for that.
   lease: { durationMs: 9000, renewMs: 7000, retryMs: 500 },
   // Workers bear ten seconds without the endpoint: 2.5 s since the last renewal, the outage, and the pause before the next attempt.
   node: { statusUpdateMs: 4000, monitorGraceMs: 18_000, monitorPeriodMs: 500, leaseDurationMs: 10_000, tolerationMs: 30_000 },
@@ -41,13 +39,10 @@ const standard: Timing = {
   connectMs: 500,
   etcd: { heartbeatMs: 100, electionMs: 1000, readyCheckMs: 1000, lookMs: 200, silentMs: 600 },
   lease: { durationMs: 10_000, renewMs: 7000, retryMs: 2000 },
-  node: { ...fast.node, statusUpdateMs: 10_000, tolerationMs: 60_000 },
-  http2: { readIdleMs: 5000, pingMs: 5000 },
+  node: { statusUpdateMs: 10_000, monitorGraceMs: 50_000, monitorPeriodMs: 5000, leaseDurationMs: 40_000, tolerationMs: 60_000 },
+  http2: { readIdleMs: 10_000, pingMs: 5000 },
   apiShutdownDelayMs: 5000,
 }
-
-/** Kubernetes' default. */
-const patientGraceMs = 50_000
 
 const wideArea: Timing = {
   ...standard,
@@ -58,7 +53,6 @@ const wideArea: Timing = {
   connectMs: 2000,
   etcd: { heartbeatMs: 300, electionMs: 3000, readyCheckMs: 3000, lookMs: 500, silentMs: 1500 },
   lease: { durationMs: 15_000, renewMs: 10_000, retryMs: 2000 },
-  node: { ...standard.node, monitorGraceMs: patientGraceMs, leaseDurationMs: 40_000 },
   http2: { readIdleMs: 30_000, pingMs: 15_000 },
   apiShutdownDelayMs: 10_000,
 }
@@ -85,26 +79,15 @@ const withEtcdFlags = (timing: Timing, flags: Record<string, string> = {}): Timi
   return { ...timing, etcd }
 }
 
-type Timed = Pick<Cluster, 'timing' | 'balancer' | 'observed'> & Partial<Pick<Cluster, 'etcd' | 'machines' | 'hosted'>>
-
-/** Whether nodes are known to reach another API server within a fraction of their grace period, whatever has failed. */
-const failsOverQuickly = ({ balancer, machines = [], hosted }: Timed, timing: Timing): boolean => {
-  if (hosted || proxyIn({ balancer }) !== 'haproxy') return false
-  const count = machines.filter(({ roles }) => roles.includes('balancer')).length
-  const moveMs = count > 1 ? managerOf({ balancer })?.outages.holderLost(timing, count).highMs : undefined
-  return balancer === 'node-local' || (moveMs !== undefined && moveMs < timing.node.monitorGraceMs / 4)
-}
-
-/** If nodes that only wait for a balancer were called dead, all pods would leave their Services at once. */
-const withSafeGrace = (cluster: Timed, timing: Timing): Timing =>
-  timing.name === 'fast' || failsOverQuickly(cluster, timing)
-    ? timing
-    : { ...timing, node: { ...timing.node, monitorGraceMs: patientGraceMs } }
-
 /** All timings of a cluster, from the profile in its file. */
-export const timingOf = (cluster: Timed): Timing => {
-  if (cluster.observed) return cluster.observed.timing
-  const found = withSafeGrace(cluster, withEtcdFlags(timings[cluster.timing], cluster.etcd?.extraArgs))
-  if (cluster.balancer !== 'node-local') return found
+export const timingOf = ({
+  timing,
+  balancer,
+  etcd,
+  observed,
+}: Pick<Cluster, 'timing' | 'balancer' | 'observed'> & Partial<Pick<Cluster, 'etcd'>>): Timing => {
+  if (observed) return observed.timing
+  const found = withEtcdFlags(timings[timing], etcd?.extraArgs)
+  if (balancer !== 'node-local') return found
   return { ...found, backendCheck: { ...found.backendCheck, intervalMs: found.backendCheck.intervalMs * nodeLocalRarer } }
 }
