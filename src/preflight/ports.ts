@@ -2,6 +2,7 @@ import { gossipPort, metricsPort } from '../features/addons/render/metallb.js'
 import { jobsOn, metricsPorts } from '../features/metrics/model.js'
 import { balancers, type Cluster, controlPlanes, entriesOf, etcdMachines, type MachineSpec, nodes, workers } from '../model/cluster.js'
 import { proxyAlivePort } from '../model/proxy.js'
+import { reachPort, watchesReach } from '../render/balancer-watches.js'
 import { apiServerPort, nodeLocalPort, proxyPlace } from '../render/endpoint.js'
 import { etcdHealthPort } from '../render/etcd.js'
 import { type Traffic, udpPortsOf } from '../virtual-ip/connections.js'
@@ -60,6 +61,7 @@ export const portsOn = (cluster: Cluster, machine: MachineSpec): NeededPort[] =>
           })),
         ]
       : []),
+    ...(watchesReach(cluster, machine) ? [{ port: reachPort, program: 'the load balancer', address: machine.address }] : []),
     ...(place === 'loopback' ? [{ port: nodeLocalPort, program: 'the load balancer', address: loopback }] : []),
     ...jobsOn(cluster, machine)
       .filter((job) => job !== 'apiserver')

@@ -10,6 +10,7 @@ import { managerOf } from '../virtual-ip/managers.js'
 import { apiGateFiles, needsApiGate } from './api-health-gate.js'
 import { apiSocketFiles } from './api-socket.js'
 import { backupFiles, backupTimer } from './backup.js'
+import { balancerWatchFiles } from './balancer-watches.js'
 import { certificateRenewalFiles, certificatesTimer } from './certificates.js'
 import { cniConfigPath, renderCniConfig } from './cni.js'
 import { containerdFiles } from './containerd.js'
@@ -35,6 +36,7 @@ import { renderNodeLocal } from './node-local.js'
 import type { RenderOptions } from './options.js'
 import { optionalPatches } from './patches.js'
 import { networkFiles, networkUnit } from './routes.js'
+import { shutdownWatchFiles, watchesShutdown } from './shutdown-watch.js'
 import { renderSysctl, sysctlPath } from './sysctl.js'
 import { kubeletLinkScriptPath, kubeletUnitPath, renderKubeletDropIn, renderKubeletUnit, renderProxyDropIn } from './systemd.js'
 import { kubeletConfigPath, kubeletFlagsPath, renderKubeletFlags, renderWorkerKubeletConfig } from './worker-kubelet.js'
@@ -72,7 +74,8 @@ const balancerFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, o
   const sessions: ManagedFile[] =
     proxy === 'haproxy' ? [{ path: haproxySessionsPath, content: guestFile('haproxy/shutdown-sessions.lua'), ...reload }] : []
   const proxyFiles = [...sessions, config, renderProxyDropIn(proxy, options), ...socket]
-  return [...proxyFiles, ...(managerOf(cluster)?.files.render(cluster, machine, timing, options) ?? [])]
+  const watch = balancerWatchFiles(cluster, machine, timing)
+  return [...proxyFiles, ...watch, ...(managerOf(cluster)?.files.render(cluster, machine, timing, options) ?? [])]
 }
 
 const isControlPlane = ({ roles }: MachineSpec): boolean => roles.includes('control-plane')
@@ -96,6 +99,7 @@ const nodeFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, optio
   ...(options.isHost ? [renderKubeletDropIn(machine.keep?.kubelet)] : []),
   script(kubeletLinkScriptPath, guestFile('services/kubelet-certificate.sh')),
   ...(isControlPlane(machine) ? kubeadmFiles(cluster, machine, timing, options) : workerFiles(cluster, machine, timing, options)),
+  ...(watchesShutdown(cluster, machine) ? shutdownWatchFiles(machine) : []),
   ...(options.lab ? [{ path: labResolvPath, content: renderLabResolv(cluster) }] : []),
   ...(cluster.network.plugin.kind === 'routed'
     ? [{ path: cniConfigPath, content: renderCniConfig(podCidrOf(cluster, machine)), mode: 0o600 }]

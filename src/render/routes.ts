@@ -4,8 +4,10 @@ import { type Cluster, entriesOf, type MachineSpec, nodes } from '../model/clust
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import { guestFile } from '../package.js'
 import { managers } from '../virtual-ip/managers.js'
+import { balancerWatchUnitsOn } from './balancer-watches.js'
 import { apiServerPort, entryOnNodes } from './endpoint.js'
 import { firewallPortsOn, firewallScript, morePorts } from './firewall-ports.js'
+import { shutdownWatchUnit, watchesShutdown } from './shutdown-watch.js'
 
 export const networkUnit = 'quorate-network.service'
 
@@ -36,7 +38,7 @@ export const networkFiles = (cluster: Cluster, machine: MachineSpec, podCidrOf: 
     { ...program('firewall', networkUnit), content: firewallScript(cluster, machine) },
     program('network-watch', watchUnit),
     { path: settingsPath, content: renderSettings(cluster, machine, routed), unit: networkUnit },
-    { path: `/etc/systemd/system/${networkUnit}`, content: renderNetworkUnit(cluster), unit: networkUnit },
+    { path: `/etc/systemd/system/${networkUnit}`, content: renderNetworkUnit(cluster, machine), unit: networkUnit },
     { path: `/etc/systemd/system/${watchUnit}`, content: renderWatchUnit(), unit: watchUnit },
     ...(routed
       ? [{ path: podRoutesPath, content: others.map((m) => `${podCidrOf(m)} via ${m.address}\n`).join('') + ownPods, unit: networkUnit }]
@@ -105,9 +107,15 @@ ExecStart=${libexec}/network-watch
 Restart=always
 `
 
-const renderNetworkUnit = (cluster: Cluster): string => `[Unit]
+const watchesOn = (cluster: Cluster, machine: MachineSpec): string[] => [
+  watchUnit,
+  ...balancerWatchUnitsOn(cluster, machine),
+  ...(watchesShutdown(cluster, machine) ? [shutdownWatchUnit] : []),
+]
+
+const renderNetworkUnit = (cluster: Cluster, machine: MachineSpec): string => `[Unit]
 Description=Names, kernel settings and routes of the cluster ${cluster.name}
-Wants=network-online.target ${watchUnit}
+Wants=network-online.target ${watchesOn(cluster, machine).join(' ')}
 After=network-online.target
 Before=containerd.service kubelet.service etcd.service haproxy.service nginx.service ${managers.flatMap(({ files }) => files.inNetworkUnit).join(' ')}
 

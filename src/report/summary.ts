@@ -1,4 +1,5 @@
 import type { ApplicationReport } from './application-report.js'
+import { worstLossOf } from './application-verdict.js'
 import type { DomainReport, DrillReport, FaultReport, ProbeResult } from './drill-report.js'
 import { count, listed, milliseconds, plural, within } from './format.js'
 import { controlsOf, headlineOf } from './verdict.js'
@@ -27,6 +28,9 @@ export interface Summary {
 }
 
 const drilled = (report: DrillReport): FaultReport[] => report.faults.filter((one) => one.control === undefined)
+
+/** No failover can help, so the outage lasts as long as the fault. */
+const meetsAll = ({ id, apiExpected }: FaultReport): boolean => apiExpected === 'slow' || id === 'everything-power'
 
 const nameOf = (one: DomainReport): string =>
   one.kind === 'component' ? one.domain : one.kind === 'zone' ? `zone ${one.domain}` : one.domain
@@ -123,10 +127,8 @@ const sentenceOf = (report: DrillReport, faults: Summary['faults'], unsafe: numb
     }
   const [unknown] = applicationsWith(report, 'not-evaluated')
   if (unknown) return { tone: 'open', label: 'Not proven', sentence: `${name} survived every fault, but ${unknown.url} ${unknown.says}.` }
-  if (open.length > 0) {
-    const serving = report.applications?.length ? `, and ${someOf(report.applications.map(({ url }) => url))} kept serving` : ''
-    return { tone: 'good', label: 'Passed', sentence: `${name} survived ${faultsInWords(faults.passed)} without losing a write${serving}.` }
-  }
+  if (open.length > 0)
+    return { tone: 'good', label: 'Passed', sentence: `${name} survived ${faultsInWords(faults.passed)} without losing a write.` }
   const zones = report.domains.some((one) => one.kind === 'zone')
   return {
     tone: 'good',
@@ -144,16 +146,17 @@ export const summaryOf = (report: DrillReport): Summary => {
   const unsafe = report.faults.filter((one) => one.safety.verdict === 'violated').length
   const acknowledgedWrites = report.faults.reduce((sum, one) => sum + one.safety.acknowledgedWrites, 0)
   let worst: Summary['worst']
-  for (const fault of own.filter(({ apiExpected }) => apiExpected !== 'unreachable')) {
+  for (const fault of own.filter((one) => one.apiExpected !== 'unreachable' && !meetsAll(one))) {
     const probe = headlineOf(fault)
     if (probe && (!worst || probe.spanMs > worst.probe.spanMs)) worst = { fault, probe }
   }
   const controls = controlsOf(report.faults)
   const clients = worst?.probe.probe === 'new connection' ? 'on a new connection' : `of the class "${worst?.probe.probe}"`
+  const apart = own.some(meetsAll) ? 'where a failover can help, ' : ''
   const longest = worst
     ? worst.probe.spanMs < 0.5
-      ? `; no request ${clients} failed`
-      : `; the longest outage ${clients} was ${milliseconds(worst.probe.spanMs)} (${within(worst.fault.title)})`
+      ? `; ${apart}no request ${clients} failed`
+      : `; ${apart}the longest outage ${clients} was ${milliseconds(worst.probe.spanMs)} (${within(worst.fault.title)})`
     : ''
   const uncertain = report.faults.filter((one) => one.safety.verdict === 'unknown').length
   const safety =
@@ -162,7 +165,11 @@ export const summaryOf = (report: DrillReport): Summary => {
       : uncertain > 0
         ? `no acknowledged write was seen to be lost, but in ${plural(uncertain, 'fault')} this is not certain`
         : `none of ${count(acknowledgedWrites)} acknowledged writes was lost`
-  const basis = `${faults.passed} of ${plural(faults.total, 'fault')} passed; ${safety}${longest}.`
+  const applications = applicationsWith(report, 'pass').map(({ url }) => {
+    const worst = worstLossOf(url, report.faults)
+    return worst ? ` ${url}: at worst, ${worst}.` : ` ${url} answered every request.`
+  })
+  const basis = `${faults.passed} of ${plural(faults.total, 'fault')} passed; ${safety}${longest}.${applications.join('')}`
   const untried = controls === 'failed' ? undefined : untriedOf(report)
   return {
     ...(untried ? { untried } : {}),

@@ -6,10 +6,12 @@ import type { Interrupted } from '../model/plan.js'
 import { proxyIn } from '../model/proxy.js'
 import { apiGateUnit } from '../render/api-health-gate.js'
 import { apiSocket } from '../render/api-socket.js'
+import { balancerWatchUnits } from '../render/balancer-watches.js'
 import { proxyPlace } from '../render/endpoint.js'
 import { haproxyConfigPath } from '../render/haproxy.js'
 import { nginxConfigPath } from '../render/nginx.js'
 import { networkUnit, watchUnit } from '../render/routes.js'
+import { shutdownWatchUnit } from '../render/shutdown-watch.js'
 import { managerOf, managers } from '../virtual-ip/managers.js'
 
 /** Load balancer units with their configuration files. */
@@ -34,6 +36,8 @@ export const managedUnits = [
   'kubelet.service',
   networkUnit,
   watchUnit,
+  ...balancerWatchUnits,
+  shutdownWatchUnit,
   apiSocket,
   apiGateUnit,
   ...metricsUnits,

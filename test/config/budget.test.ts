@@ -115,8 +115,9 @@ describe('predictOutages', () => {
     expect(pods({ balancer: 'node-local', endpoint })?.highMs).toBe(pods({ balancer: 'node-local' })?.highMs)
   })
 
-  it('promises nothing that nginx cannot do', () => {
-    expect(row({ ...defaultCluster(), balancer: 'nginx-keepalived' }, /server frozen/)?.highMs).toBe(Number.POSITIVE_INFINITY)
+  it('allows for the slower checks of nginx', () => {
+    const frozenMs = (balancer) => row({ ...defaultCluster(), balancer }, /server frozen/)?.highMs
+    expect(frozenMs('nginx-keepalived')).toBe(frozenMs('haproxy-keepalived') + 300)
   })
 
   it('includes the failures of all roles of a combined machine', () => {

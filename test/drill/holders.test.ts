@@ -89,6 +89,17 @@ it('reports how long a holder kept the address after its thaw', () => {
   ])
 })
 
+it('fails if the address moves or vanishes while no balancer can do better', () => {
+  const verdictWith = (...owners) => judged({ virtualIp: holdersOf({ mayHold: ['a', 'b'], owners, moments, holderStays: true }) })
+  const untilMs = moments.brokenMs + 500
+  expect(verdictWith({ label: 'a', fromMs: 0, toMs: endMs })).toEqual(['pass'])
+  expect(verdictWith({ label: 'a', fromMs: 0, toMs: untilMs })).toEqual(['fail', 'virtual-ip-left'])
+  expect(verdictWith({ label: 'a', fromMs: 0, toMs: untilMs }, { label: 'b', fromMs: untilMs, toMs: endMs })).toEqual([
+    'fail',
+    'virtual-ip-left',
+  ])
+})
+
 it('expects no holder without a majority, and the service back after the revert', () => {
   const fault = (gapMs: number) => ({ apiExpected: 'unreachable' as const, virtualIp: { gapMs, splitMs: 0, possibleSplitMs: 0 } })
   expect(judged(fault(5000), { failed: 50, returnedMs: 7000 })).toEqual(['pass'])
@@ -141,7 +152,16 @@ describe('the faults of a cluster', () => {
   it('include an outage by design only on request', () => {
     expect(planOf(pacemaker, false, { only: ['network'] }).why['corosync-all-cut']).toContain('until the revert')
     expect(planOf(pacemaker, false, { only: ['corosync-all-cut'] }).ids).toContain('corosync-all-cut')
-    expect(planOf(keepalived, true).why['holder-deaf']).toContain('--only')
-    expect(planOf(keepalived, true, { only: ['holder-deaf'] }).ids).toContain('holder-deaf')
+  })
+
+  it('include those that cut the holder off, with every manager', () => {
+    for (const cluster of [keepalived, pacemaker])
+      expect(planOf(cluster, true).ids).toEqual(expect.arrayContaining(['holder-deaf', 'holder-without-servers']))
+  })
+
+  it('take each machine in turn if there are no zones', () => {
+    const zoneless = { ...keepalived, machines: keepalived.machines.map(({ zone: _, ...machine }) => machine) }
+    expect(planOf(zoneless, true).ids.filter((id) => id === 'machine-power')).toHaveLength(zoneless.machines.length)
+    expect(planOf(keepalived, true).ids).not.toContain('machine-power')
   })
 })
