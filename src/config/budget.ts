@@ -24,8 +24,9 @@ import {
   carrierLostMs,
   keptConnectionMs,
   kubernetesServiceMs,
+  lacksChecks,
+  unansweredMs,
   usedTooEarlyMs,
-  withNginxChecksMs,
   withoutStoreMs,
 } from './outage/api-server.js'
 import { controllersTakeoverMs, dnsPodLostMs, leaseTakeoverMs, nodeNotReadyMs, podReplacementMs } from './outage/cluster-parts.js'
@@ -52,10 +53,7 @@ const alone = 'there is no other API server'
 const frozenServer = ({ cluster, timing, servers }: Shape): Span => {
   if (servers < 2) return unbounded(alone)
   if (cluster.balancer === 'external') return yours
-  if (proxyIn(cluster) !== 'nginx') return backendDetectMs(timing)
-  return cluster.observed
-    ? unbounded('nginx sees only failed connections, not unanswered ones')
-    : withNginxChecksMs(backendDetectMs(timing))
+  return unansweredMs(cluster, backendDetectMs(timing))
 }
 
 /** The etcd member beside an API server ended. The server would accept requests and not respond, so its machine rejects connections. */
@@ -71,7 +69,7 @@ const serverWithoutMember = (shape: Shape): Span => {
 const killedServer = ({ cluster, timing, servers }: Shape): Span => {
   if (servers < 2) return apiServerRestartMs()
   if (cluster.balancer === 'external') return yours
-  return proxyIn(cluster) === 'nginx' && cluster.observed ? usedTooEarlyMs() : backendRefusedMs(timing)
+  return lacksChecks(cluster) ? usedTooEarlyMs() : backendRefusedMs(timing)
 }
 
 /** The machine of one API server is off or cut off: new connections time out. */

@@ -19,9 +19,8 @@ export const chooseVictims = async (
   random: () => number,
   signal: AbortSignal,
 ): Promise<MachineSpec[]> => {
-  if (planned.machine !== undefined) return cluster.machines.filter(({ name }) => name === planned.machine)
   const find = async (): Promise<MachineSpec[] | undefined> => {
-    const { machines } = findVictims(spec.victim, cluster, await measurement.roles(), random, planned.zone)
+    const { machines } = findVictims(spec.victim, cluster, await measurement.roles(), random, planned.zone ?? planned.machine)
     return machines.length > 0 || spec.victim === 'nothing' || signal.aborted ? machines : undefined
   }
   return until({ everyMs: 200, withinMs: roleWithinMs }, find, () => [])

@@ -6,8 +6,10 @@ import {
   backendRefusedMs,
   carrierLostMs,
   kubernetesServiceMs,
+  lacksChecks,
+  unansweredMs,
   usedTooEarlyMs,
-  withNginxChecksMs,
+  withChecksMs,
   withoutStoreMs,
 } from '../config/outage/api-server.js'
 import { controllersTakeoverMs, dnsPodLostMs, leaseTakeoverMs } from '../config/outage/cluster-parts.js'
@@ -36,26 +38,16 @@ const coldStart = span(10_000, 120_000, 'all machines boot and connect to each o
  */
 const stoppedServer = (t: Timing): Span => slowestOf(apiServerStoppedMs(t), backendRefusedMs(t))
 
-/**
- * A server accepts connections and does not respond. The outage lasts until a proxy with health checks detects it. Requests that it already
- * has wait for the client's own timeout.
- */
-const unanswered = (cluster: Cluster, seen: Span): Span => {
-  if (proxyOf(cluster) !== 'nginx') return seen
-  return cluster.observed ? unbounded('nginx sees only failed connections, not unanswered ones') : withNginxChecksMs(seen)
-}
-
 /** A server ends and restarts. A proxy with health checks uses it only when it is ready. */
-const returning = (cluster: Cluster, gone: Span): Span =>
-  cluster.observed && proxyOf(cluster) === 'nginx' ? slowestOf(gone, usedTooEarlyMs()) : gone
+const returning = (cluster: Cluster, gone: Span): Span => (lacksChecks(cluster) ? slowestOf(gone, usedTooEarlyMs()) : gone)
 
 /** A frozen API server: the kernel accepts connections, but nothing responds. */
-const frozenServer = (t: Timing, cluster: Cluster): Span => unanswered(cluster, backendDetectMs(t))
+const frozenServer = (t: Timing, cluster: Cluster): Span => unansweredMs(cluster, backendDetectMs(t))
 
 /**
  * An API server that cannot reach its member, or whose member accepts connections without serving, accepts requests until /readyz fails.
  */
-const serverWithoutStore = (t: Timing, cluster: Cluster): Span => unanswered(cluster, withoutStoreMs(t))
+const serverWithoutStore = (t: Timing, cluster: Cluster): Span => unansweredMs(cluster, withoutStoreMs(t))
 
 /** Stacked etcd: the member beside the API server ended or is frozen. The machine rejects connections, which every proxy detects. */
 const serverWithoutMember = (t: Timing, cluster: Cluster): Span => (t.etcd.silentMs > 0 ? apiGateMs(t) : serverWithoutStore(t, cluster))
@@ -64,7 +56,7 @@ const serverWithoutMember = (t: Timing, cluster: Cluster): Span => (t.etcd.silen
 const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
   const t = timingOf(cluster)
   const proxy = proxyOf(cluster)
-  const silent = proxy === 'nginx' && !cluster.observed ? withNginxChecksMs(backendDetectMs(t)) : backendDetectMs(t)
+  const silent = withChecksMs(cluster, backendDetectMs(t))
   const several = apiServerCount(cluster) > 1
   const stacked = topologyOf(cluster) === 'stacked'
   const moved = addressMoveMs(cluster, 'holderLost')

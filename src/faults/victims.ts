@@ -77,12 +77,13 @@ const find = (role: VictimRole, cluster: Cluster, roles: Roles, pick: Pick): Mac
 }
 
 /**
- * Finds the machines with a role from current observations. `random` returns numbers from 0 to 1. With `zone`, returns all machines of that
- * zone. Empty if no machine has the role or if it could not be observed.
+ * Finds the machines with a role from current observations. `random` returns numbers from 0 to 1. `where` names the zone or the machine, for
+ * faults that are drilled once for each. Empty if no machine has the role or if it could not be observed.
  */
-export const findVictims = (role: VictimRole, cluster: Cluster, roles: Roles, random: () => number, zone?: string): Victims => {
+export const findVictims = (role: VictimRole, cluster: Cluster, roles: Roles, random: () => number, where?: string): Victims => {
   if (role === 'zone')
-    return { role: `zone ${zone ?? ''}`.trim(), machines: zone === undefined ? [] : cluster.machines.filter((m) => m.zone === zone) }
+    return { role: `zone ${where ?? ''}`.trim(), machines: where === undefined ? [] : cluster.machines.filter((m) => m.zone === where) }
+  if (role === 'each machine in turn') return { role, machines: some(named(cluster, where)) }
   const pick: Pick = (from) => from[Math.min(from.length - 1, Math.floor(random() * from.length))]
   return { role, machines: [...find(role, cluster, roles, pick)] }
 }

@@ -5,6 +5,7 @@ import { type Cluster, type MachineSpec, nodes } from '../model/cluster.js'
 import { type DeclaredTaint, hasCloud, hasCoredns, repellingTaints, uninitializedTaint } from '../model/node.js'
 import { environmentList } from './environment.js'
 import { filesAnnotation, versionAnnotation } from './files-annotation.js'
+import { controlPlaneTaint } from './kubeadm.js'
 import { dnsServiceIp } from './subnet.js'
 import { http2Environment } from './systemd.js'
 
@@ -67,8 +68,6 @@ export const dnsTolerations = (cluster: Cluster): DeclaredTaint[] => {
   return [...new Map(taints.map((taint) => [JSON.stringify(taint), taint])).values()]
 }
 
-const controlPlaneLabel = 'node-role.kubernetes.io/control-plane'
-
 const plainWorkers = (cluster: Cluster): MachineSpec[] => nodes(cluster).filter(({ roles }) => !roles.includes('control-plane'))
 
 /** While all control planes are away, nothing removes a replica on one of them from the Service, so its share of the queries would be lost. */
@@ -81,7 +80,7 @@ export const dnsPlaces = (cluster: Cluster): MachineSpec[] => (keepsDnsOnWorkers
 const onWorkers = {
   nodeAffinity: {
     requiredDuringSchedulingIgnoredDuringExecution: {
-      nodeSelectorTerms: [{ matchExpressions: [{ key: controlPlaneLabel, operator: 'DoesNotExist' }] }],
+      nodeSelectorTerms: [{ matchExpressions: [{ key: controlPlaneTaint.key, operator: 'DoesNotExist' }] }],
     },
   },
 }
@@ -166,11 +165,7 @@ const deployment = (cluster: Cluster): KubernetesObject => ({
         nodeSelector: { 'kubernetes.io/os': 'linux' },
         ...(keepsDnsOnWorkers(cluster) ? { affinity: onWorkers } : {}),
         topologySpreadConstraints: spread(cluster),
-        tolerations: [
-          { key: 'CriticalAddonsOnly', operator: 'Exists' },
-          { key: controlPlaneLabel, effect: 'NoSchedule' },
-          ...dnsTolerations(cluster),
-        ],
+        tolerations: [{ key: 'CriticalAddonsOnly', operator: 'Exists' }, controlPlaneTaint, ...dnsTolerations(cluster)],
         containers: [
           {
             name: 'coredns',

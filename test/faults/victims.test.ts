@@ -95,11 +95,11 @@ describe('victims', () => {
           apiServers: cluster.machines.map((m) => m.name),
           dns: cluster.machines.map((m) => m.name),
         }
-        const { machines } = findVictims(spec.victim, cluster, own, randomOf(3), zonesOf(cluster)[0])
+        const where = spec.victim === 'zone' ? zonesOf(cluster)[0] : cluster.machines[0].name
+        const { machines } = findVictims(spec.victim, cluster, own, randomOf(3), where)
         expect(new Set(machines).size).toBe(machines.length)
         expect(machines.every((m) => cluster.machines.includes(m))).toBe(true)
-        if (!['nothing', 'each machine in turn'].includes(spec.victim) && spec.category !== 'control')
-          expect(machines.length, spec.id).toBeGreaterThan(0)
+        if (spec.victim !== 'nothing' && spec.category !== 'control') expect(machines.length, spec.id).toBeGreaterThan(0)
       }
   })
 })

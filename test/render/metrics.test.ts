@@ -42,7 +42,9 @@ it.each([stacked, externalEtcd])("leaves etcd as it is if the user's flag opens 
 it('needs its ports free, and opens them only to the cluster', () => {
   const cluster = colocated(on)
   const machine = named(cluster, 'm-1')
-  expect(morePorts(cluster, machine).MORE_PORTS).toMatch(/^"tcp:2381:cluster tcp:8405:cluster tcp:8406:cluster tcp:8403:[\d.,]+"$/)
+  expect(morePorts(cluster, machine)).toEqual({
+    MORE_PORTS: '"tcp:2381:cluster tcp:8405:cluster tcp:8406:cluster tcp:8403:10.99.0.21,10.99.0.22,10.99.0.23"',
+  })
   const ports = portsOn(cluster, machine).map(({ port, address }) => `${address}:${port}`)
   expect(new Set(ports).size).toBe(ports.length)
   expect(portsOn(cluster, machine).flatMap(({ port, address }) => (address === machine.address ? [port] : []))).toEqual(

@@ -1,5 +1,6 @@
-import type { Hosted } from '../../model/cluster.js'
-import { inTurn, type Span, span } from '../../model/span.js'
+import type { Cluster, Hosted } from '../../model/cluster.js'
+import { proxyIn } from '../../model/proxy.js'
+import { inTurn, type Span, span, unbounded } from '../../model/span.js'
 import type { Timing } from '../../model/timing.js'
 
 type BackendCheck = Pick<Timing['backendCheck'], 'intervalMs' | 'fastIntervalMs' | 'timeoutMs' | 'fall'>
@@ -50,8 +51,21 @@ export const withoutStoreMs = (timing: Timing): Span => {
 /** Time that nft takes under CPU contention. */
 const nftStartMs = 150
 
-/** quorate checks the API servers for nginx like haproxy does, but starts curl for each check, and then nft (guest/services/nginx-checks.pl). */
-export const withNginxChecksMs = (seen: Span): Span => inTurn(seen, span(0, 2 * nftStartMs, 'the firewall rejects connections of nginx'))
+/** Only quorate's own nginx has health checks. */
+export const lacksChecks = (cluster: Cluster): boolean => proxyIn(cluster) === 'nginx' && cluster.observed !== undefined
+
+/** `seen` is the time of haproxy. For nginx, quorate starts curl for each check, and then nft (guest/services/nginx-checks.pl). */
+export const withChecksMs = (cluster: Cluster, seen: Span): Span =>
+  proxyIn(cluster) === 'nginx' && !cluster.observed
+    ? inTurn(seen, span(0, 2 * nftStartMs, 'the firewall rejects connections of nginx'))
+    : seen
+
+/**
+ * A server accepts connections and does not respond. The outage lasts until a proxy with health checks detects it. Requests that it already
+ * has wait for the client's own timeout.
+ */
+export const unansweredMs = (cluster: Cluster, seen: Span): Span =>
+  lacksChecks(cluster) ? unbounded('nginx sees only failed connections, not unanswered ones') : withChecksMs(cluster, seen)
 
 /**
  * The etcd member of a stacked API server does not respond. The health gate rejects connections to the API server, and the proxy tries the
