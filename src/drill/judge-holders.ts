@@ -16,9 +16,9 @@ const joined = (intervals: readonly Interval[]): Interval[] => {
 
 /** What the samples of the machines say about the holders of the virtual IP. Undefined without one, or without a fault. */
 export const holdersOf = (
-  record: Pick<FaultRecord, 'mayHold' | 'owners' | 'moments' | 'oneHolder' | 'thawSeen' | 'splitExpected' | 'holderStays'>,
+  record: Pick<FaultRecord, 'mayHold' | 'owners' | 'moments' | 'oneHolder' | 'thawSeen' | 'splitExpected' | 'splitLimitMs' | 'holderStays'>,
 ): VirtualIpResult | undefined => {
-  const { mayHold, owners, oneHolder, thawSeen, splitExpected } = record
+  const { mayHold, owners, oneHolder, thawSeen, splitExpected, splitLimitMs } = record
   const { brokenMs, healedMs, toMs, redundancyBackMs = 0 } = record.moments
   if (mayHold.length === 0 || brokenMs === undefined || toMs === undefined) return undefined
   // The parts of a partition meet again after the revert, which may take longer than clients need to recover.
@@ -30,6 +30,7 @@ export const holdersOf = (
     ...held,
     ...(record.holderStays ? { needlessMoves: Math.max(0, holders.length - 1) } : {}),
     ...(splitExpected ? { splitExpected } : {}),
+    ...(splitLimitMs !== undefined ? { splitLimitMs } : {}),
     ...(oneHolder ? { possibleSplitMs: possibleMs(oneHolder.unseen) } : {}),
     ...(thawSeen && healedMs !== undefined ? { afterThawMs: ownership(owners, healedMs, endMs).splitMs } : {}),
   }

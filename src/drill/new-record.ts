@@ -14,11 +14,10 @@ export const newRecord = (
   victims: readonly MachineSpec[],
 ): FaultRecord => {
   const none = { proven: false, says: 'not reached' }
-  const { splitIsTheFault, oneHolder, noHolder, apiLost, slow, claimSeen, redundancyMs: limitMs = defaultRedundancyMs } = spec.expects
+  const { splitIsTheFault, splitLimitMs, oneHolder, noHolder, apiLost, slow, claimSeen } = spec.expects
+  const limitMs = spec.expects.redundancyMs ?? defaultRedundancyMs
   const meetsBalancer = victims.some(({ roles }) => roles.includes('balancer'))
   const holderStays = spec.expects.holderStays && !(spec.category === 'machine' && meetsBalancer)
-  // With a manager that allows two holders, a balancer that is cut off from the others is one of them.
-  const cutsBalancer = spec.category === 'network' && spec.victim.startsWith('etcd leader') && meetsBalancer && !oneHolder
   return {
     v: 1,
     state: 'open',
@@ -31,7 +30,8 @@ export const newRecord = (
     effectProof: none,
     undoProof: none,
     ...(holderStays ? { holderStays } : {}),
-    ...(splitIsTheFault || cutsBalancer ? { splitExpected: true as const } : {}),
+    ...(splitIsTheFault ? { splitExpected: true as const } : {}),
+    ...(splitLimitMs !== undefined && meetsBalancer ? { splitLimitMs } : {}),
     ...(apiLost || slow ? { apiExpected: apiLost ? ('lost' as const) : ('slow' as const) } : {}),
     ...(noHolder ? { apiExpected: 'unreachable' as const } : {}),
     ...(oneHolder ? { oneHolder: { unseen: [] } } : {}),

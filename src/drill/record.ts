@@ -102,6 +102,8 @@ export interface FaultRecord {
   undoProof: Proof
   /** This fault intentionally creates two holders of the virtual IP. */
   splitExpected?: true
+  /** Replaces the usual limit for the time with two holders. */
+  splitLimitMs?: number
   /** The virtual IP must stay on its machine. */
   holderStays?: true
   /** The virtual IP must never have two holders. `unseen`: when a machine may have had it unnoticed. */

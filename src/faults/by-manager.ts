@@ -1,5 +1,5 @@
-import { addressMoveMs } from '../config/outage/entry.js'
-import type { Cluster } from '../model/cluster.js'
+import { addressMoveMs, holderDeafMs } from '../config/outage/entry.js'
+import { type Cluster, etcdMachines } from '../model/cluster.js'
 import type { ProgramFault, TrafficFault } from '../virtual-ip/faults.js'
 import type { VirtualIpManager } from '../virtual-ip/manager.js'
 import { managerOf, managers } from '../virtual-ip/managers.js'
@@ -28,11 +28,26 @@ export const isOfOtherManager = ({ manager }: FaultSpec, cluster: Cluster): bool
 /** A fault stays this long after the address should have moved, so that a second holder would show. */
 const afterMoveMs = 2000
 
-/** Adapts a fault to a manager that promises a single holder, and that may need longer to move the address than the fault would last. */
+/**
+ * A balancer that hears no holder takes the address. If it is cut off from all machines, it notices that and gives the address up. If it is
+ * only cut off from the holder, it keeps it.
+ */
+const withSecondHolder = (fault: FaultSpec, cluster: Cluster): FaultSpec => {
+  const expecting = (more: Expectations): FaultSpec => ({ ...fault, expects: { ...fault.expects, ...more } })
+  const balancersOnEtcd = etcdMachines(cluster).filter(({ roles }) => roles.includes('balancer')).length
+  if (fault.victim === 'etcd leader and a follower') return balancersOnEtcd > 1 ? expecting({ splitIsTheFault: true }) : fault
+  if (fault.victim !== 'etcd leader' || balancersOnEtcd === 0) return fault
+  const { highMs } = holderDeafMs(cluster)
+  return expecting(Number.isFinite(highMs) ? { splitLimitMs: highMs } : { splitIsTheFault: true })
+}
+
+/** Adapts a fault to the number of holders that the manager allows, and to the time that it needs to move the address. */
 export const fitToManager = (fault: FaultSpec, cluster: Cluster): FaultSpec => {
-  if (!managerOf(cluster)?.faults.isExclusive || fault.control || cluster.observed) return fault
+  const manager = managerOf(cluster)
+  if (!manager || fault.control) return fault
   const { mechanism } = fault
   const isPartition = mechanism.kind === 'script' && mechanism.script === 'drop-packets'
+  if (!manager.faults.isExclusive || cluster.observed) return isPartition ? withSecondHolder(fault, cluster) : fault
   if (!isPartition && !fault.manager && fault.category !== 'machine') return fault
   if (!candidatesOf(fault, cluster).some(({ roles }) => roles.includes('balancer'))) return fault
   const { highMs } = addressMoveMs(cluster, 'holderLost')

@@ -110,6 +110,8 @@ export interface Expectations {
   also?: Partial<Record<ProbeClass, PredictionKey>>
   /** The fault itself creates two holders of the virtual IP, so they do not count as a failure of the cluster. */
   splitIsTheFault?: true
+  /** If the victim is a balancer, it may have the virtual IP beside another one for so long. Then it must have noticed that it is cut off. */
+  splitLimitMs?: number
   /** The samples of all balancers must show that the virtual IP never had two holders, however briefly. */
   oneHolder?: true
   /** No balancer may have the virtual IP, so the endpoint fails by design. It must return after the revert. */

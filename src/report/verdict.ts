@@ -82,7 +82,7 @@ const holderReasons = ({ virtualIp, apiExpected, effectProof }: Unjudged): Reaso
     const how = needlessMoves > 0 ? `moved ${plural(needlessMoves, 'time')}` : `had no holder for ${milliseconds(gapMs)}`
     return [{ kind: 'virtual-ip-left', says: `the virtual IP ${how}, although no other balancer could do better` }]
   }
-  if (splitMs > (possibleSplitMs === undefined ? splitLimitMs : 0))
+  if (splitMs > (possibleSplitMs === undefined ? (virtualIp.splitLimitMs ?? splitLimitMs) : 0))
     return [{ kind: 'virtual-ip-split', says: `two machines held the virtual IP for ${milliseconds(splitMs)}` }]
   if (possibleSplitMs)
     return [

@@ -7,6 +7,8 @@ export interface VirtualIpResult {
   splitMs: number
   /** The fault itself creates two holders, so they violate no limit. */
   splitExpected?: true
+  /** Present if the victim needs time to notice that it is cut off: the limit of `splitMs`. */
+  splitLimitMs?: number
   /** Present if there must never be two holders: the longest time with two that the samples cannot rule out. 0 is the proof. */
   possibleSplitMs?: number
   /** Present if the address must stay on its machine: how often a balancer took it. */

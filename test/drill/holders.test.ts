@@ -149,6 +149,24 @@ describe('the faults of a cluster', () => {
     expect(planOf(keepalived, true).specs.filter(({ expects }) => expects.oneHolder)).toEqual([])
   })
 
+  it('allow a second holder with keepalived only until a balancer that is cut off has noticed', () => {
+    const expectsOf = (cluster: Cluster, id: string) => planOf(cluster, true).specs.find((spec) => spec.id === id).expects
+    for (const id of ['control-plane-isolated', 'control-plane-deaf', 'control-plane-mute']) {
+      expect(expectsOf(example('stacked'), id), id).toEqual({})
+      const { splitLimitMs, ...others } = expectsOf(keepalived, id)
+      expect(others, id).toEqual({})
+      const verdictAfter = (splitMs: number) => {
+        const owners = [
+          { label: 'a', fromMs: 0, toMs: endMs },
+          { label: 'b', fromMs: moments.brokenMs, toMs: moments.brokenMs + splitMs },
+        ]
+        return judged({ virtualIp: holdersOf({ mayHold: ['a', 'b'], owners, moments, splitLimitMs }) })
+      }
+      expect(verdictAfter(1500), id).toEqual(['pass'])
+      expect(verdictAfter(moments.healedMs - moments.brokenMs), id).toEqual(['fail', 'virtual-ip-split'])
+    }
+  })
+
   it('include an outage by design only on request', () => {
     expect(planOf(pacemaker, false, { only: ['network'] }).why['corosync-all-cut']).toContain('until the revert')
     expect(planOf(pacemaker, false, { only: ['corosync-all-cut'] }).ids).toContain('corosync-all-cut')
