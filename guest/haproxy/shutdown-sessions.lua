@@ -2,6 +2,7 @@
 -- haproxy's own "on-marked-down shutdown-sessions" does this at once, which is harmful under CPU contention: a server that responds too late would
 -- lose all sessions, and the clients that reconnect would slow down the next one. So only a server that rejects connections loses its sessions at once.
 -- A server that is slow, frozen or without etcd keeps them for a while. New connections use other servers meanwhile.
+-- One that passes a check now and then is only slow, and keeps them.
 -- A server that shuts down first fails /readyz, then closes its port, and then finishes its requests. It gets the same time for these.
 -- While most servers are slow, all keep their sessions, because clients that reconnect and list again would only add load.
 --
@@ -30,7 +31,7 @@ local function are_others_better(checks)
   return lead >= 0
 end
 
--- `down` counts the intervals since the server is down, and `since_answer` those since it has last said that it is not ready.
+-- `down` counts the intervals since the server is down or has last passed a check, and `since_answer` those since it has last said that it is not ready.
 local function is_hopeless(state, check, checks)
   local keep = keep_s * 1000 / interval_ms
   if state.down <= connecting then return false end
@@ -50,7 +51,7 @@ core.register_task(function()
       local state = stats and stats.status:find('^DOWN') and (states[name] or { down = 0 }) or nil
       states[name] = state
       if state then
-        state.down = state.down + 1
+        state.down = result_of(check):find('L7OK') and 0 or state.down + 1
         state.since_answer = result_of(check):find('L7STS') and 0 or state.since_answer and state.since_answer + 1
         if (tonumber(stats.scur) or 0) > 0 and is_hopeless(state, check, checks) then
           if not state.logged then core.Warning(('closing the sessions of %s, which is down'):format(name)) end

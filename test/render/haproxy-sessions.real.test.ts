@@ -21,12 +21,14 @@ const withSessions = async (backendCheck = {}) => {
   const tls = await apiServerTls()
   const planes = controlPlanes(stacked())
   const ready = planes.map(() => true)
+  /** Whether a server answers the checks that it fails. */
+  const answers = planes.map(() => true)
   let failedChecks = 0
   const servers = planes.map((_, i) =>
     createServer({ ...tls, keepAliveTimeout: 0 }, ({ url }, response) => {
       if (url !== '/readyz') return void response.end(`server ${i}`)
       if (!ready[i]) failedChecks++
-      response.writeHead(ready[i] ? 200 : 500).end()
+      if (ready[i] || answers[i]) response.writeHead(ready[i] ? 200 : 500).end()
     }),
   )
   const port = await listenOnAll(servers)
@@ -67,7 +69,7 @@ const withSessions = async (backendCheck = {}) => {
     const until = failedChecks + (2 * ready.filter((one) => !one).length * cutMs) / downIntervalMs
     await vi.waitFor(() => expect(failedChecks).toBeGreaterThan(until), patience)
   }
-  return { servers, ready, open, alive, forTwiceTheLimit, failedChecks: () => failedChecks }
+  return { servers, ready, answers, open, alive, forTwiceTheLimit, failedChecks: () => failedChecks }
 }
 
 it('closes the sessions of a slow API server only if most others are ready', async () => {
@@ -82,6 +84,21 @@ it('closes the sessions of a slow API server only if most others are ready', asy
   expect(alive()).toEqual(['server 0', 'server 1', 'server 2'])
 
   ready[2] = true
+  await vi.waitFor(() => expect(alive()).toEqual(['server 1', 'server 2']), patience)
+})
+
+it('keeps the sessions of a server that passes a check now and then', async () => {
+  const { servers, ready, answers, alive, failedChecks } = await withSessions({ timeoutMs: 800 })
+  const passEveryThird = ({ url }) => {
+    if (url === '/readyz') ready[0] = !ready[0] && failedChecks() % 2 === 0
+  }
+  answers[0] = false
+  servers[0].on('request', passEveryThird)
+  await vi.waitFor(() => expect(failedChecks()).toBeGreaterThan(8), patience)
+  expect(alive()).toEqual(['server 0', 'server 1', 'server 2'])
+
+  servers[0].off('request', passEveryThird)
+  ready[0] = false
   await vi.waitFor(() => expect(alive()).toEqual(['server 1', 'server 2']), patience)
 })
 
