@@ -21,7 +21,7 @@ import { withScratch } from './support/scratch.js'
 
 // The outage of each single fault, with the timing profiles and with the settings of common guides (support/guide.ts). Unlike a drill, it
 // sends only reads on new connections, so that two processors bear a rate with a fine resolution.
-//   --settings a,b   default fast,standard,guide      --repeat N   runs of each fault; default 3      --faults a,b   other faults
+//   --settings a,b   default guide,standard,fast      --repeat N   runs of each fault; default 3      --faults a,b   other faults
 const usualFaults = [
   ...['proxy-kill', 'proxy-freeze', 'keepalived-kill', 'holder-power', 'holder-deaf'],
   ...['apiserver-kill', 'apiserver-freeze', 'etcd-leader-kill', 'etcd-leader-freeze', 'etcd-follower-freeze'],
@@ -29,7 +29,7 @@ const usualFaults = [
 ]
 const { values: given } = parseArgs({
   options: {
-    settings: { type: 'string', default: 'fast,standard,guide' },
+    settings: { type: 'string', default: 'guide,standard,fast' },
     repeat: { type: 'string', default: '3' },
     faults: { type: 'string', default: usualFaults.join() },
   },
@@ -62,13 +62,13 @@ const victimsOf = async (access: MeasuredCluster, { victim }: FaultSpec) => {
   return machines
 }
 
-/** From the first to the last failed request since `fromMs`. */
-const awaitOutage = async (clients: Clients, fromMs: number): Promise<Outage> => {
+/** From the first to the last failed request since `fromMs`. Undefined if the load client has stalled. */
+const awaitOutage = async (clients: Clients, fromMs: number): Promise<Outage | undefined> => {
   for (;;) {
     await pause(250)
     const nowMs = monotonicMs()
     const samples = clients.series(fromMs, nowMs).flatMap((one) => (one.probe === 'new connection' ? one.samples : []))
-    if (samples.filter((one) => one.void).length > 0.2 * samples.length) throw new Error('could not measure: the load client has stalled')
+    if (samples.filter((one) => one.void).length > 0.2 * samples.length) return undefined
     const windows = windowsOf(samples.sort((a, b) => a.atMs - b.atMs))
     const [first, last] = [windows[0], windows.at(-1)]
     const endMs = last ? (last.toMs ?? nowMs) : fromMs
@@ -83,7 +83,7 @@ const measureSettings = (file: string): Promise<Outage[][]> =>
     const looking = await observing(session)
     const { cluster, fleet } = access
     const clients = await startClients(access, { rates })
-    const once = async (spec: FaultSpec): Promise<Outage> => {
+    const once = async (spec: FaultSpec, attemptsLeft = 2): Promise<Outage> => {
       const scope = { cluster, fleet, ...(lab ? { lab } : {}), id: spec.id, undoAfterMs: 90_000 }
       const fault = await openFault(spec, await victimsOf(access, spec), scope)
       await fault.prepare()
@@ -96,6 +96,8 @@ const measureSettings = (file: string): Promise<Outage[][]> =>
       for (const { proven, says } of [effect, await fault.awaitUndone(120_000)]) if (!proven) throw new Error(`${spec.id}: ${says}`)
       const { ok } = await waitForClaims(looking, { deadlineMs: 180_000, everyMs: 500 })
       if (!ok) throw new Error(`could not measure: checks still fail after ${spec.id}`)
+      if (!outage && attemptsLeft === 0) throw new Error(`could not measure ${spec.id}: the load client has stalled`)
+      if (!outage) return once(spec, attemptsLeft - 1)
       console.error(`  ${spec.id}: ${Math.round(outage.ms)} ms${outage.isLasting ? ', until the revert' : ''}`)
       return outage
     }
@@ -118,6 +120,15 @@ const summaryOf = (runs: readonly Outage[]) => {
   return { ms: median(all), isLasting, all, words: isLasting ? 'until repaired' : `${seconds(median(all))}${range}` }
 }
 
+type Summary = ReturnType<typeof summaryOf>
+
+/** Only where the tutorials' outage exceeds two seconds. An outage below the resolution counts as that long. */
+const ratioOf = (tutorials?: Summary, own?: Summary): string => {
+  if (!tutorials || !own || tutorials.ms <= 2000) return ''
+  const isLeast = tutorials.isLasting || own.ms < resolutionMs
+  return `${isLeast ? 'over ' : ''}${(tutorials.ms / Math.max(own.ms, resolutionMs)).toFixed(1)}`
+}
+
 // As in a drill.
 raisePriority()
 await withScratch('drill', async (scratch) => {
@@ -125,8 +136,17 @@ await withScratch('drill', async (scratch) => {
   const measured: Outage[][][] = []
   for (const one of settings) measured.push(await withSettings(scratch, one, measureSettings))
   const outages = faults.map(({ title }, i) => ({ title, each: measured.map((table) => summaryOf(table[i] ?? [])) }))
-  const heads = ['Fault', ...settings.map((one) => (one === 'guide' ? 'Tutorials, s' : `${one}, s`))]
-  const rows = outages.map(({ title, each }) => [title, ...each.map(({ words }) => words)])
+  const profiles = settings.includes('guide') ? settings.filter((one) => one !== 'guide') : []
+  const heads = [
+    'Fault',
+    ...settings.map((one) => (one === 'guide' ? 'Tutorials, s' : `${one}, s`)),
+    ...profiles.map((one) => `Tutorials / ${one}`),
+  ]
+  const rows = outages.map(({ title, each }) => [
+    title,
+    ...each.map(({ words }) => words),
+    ...profiles.map((one) => ratioOf(each[settings.indexOf('guide')], each[settings.indexOf(one)])),
+  ])
   columns([heads, ...rows])
   const about = { title: 'Outage of each single fault', at: new Date().toISOString(), cpus: cpus().length, cpu: cpus()[0]?.model }
   console.log(JSON.stringify({ ...about, settings, resolutionMs, columns: heads, rows, outages }))
