@@ -47,7 +47,7 @@ export interface Activity {
 export interface ReportLink {
   id: string
   startedAt: string
-  /** Number of faults with each verdict. */
+  /** Number of faults with each verdict. An application that has not passed counts, too. */
   passed: number
   failed: number
   notEvaluated: number

@@ -147,6 +147,14 @@ describe('the views', () => {
     await expect.poll(() => view().reports.map(({ id }) => id)).toEqual(['2026-04', '2026-01'])
   })
 
+  it('count an application that has failed in a drill whose faults have passed', async () => {
+    const report = sampleReport()
+    const faults = report.faults.filter(({ verdict }) => verdict === 'pass')
+    const text = reportJson({ ...report, faults, applications: [{ verdict: 'fail' }, { verdict: 'pass' }] })
+    const { view } = await start(({ drills }) => addReport(drills, '2026-01', text))
+    expect(view().reports).toMatchObject([{ passed: faults.length, failed: 1 }])
+  })
+
   it('name a journal that cannot be read, until it can', async () => {
     const { files, view } = await start(({ journal }) => mkdirSync(join(journal, 'folder'), { recursive: true }))
     expect(view().snapshot.troubles).toEqual([expect.stringContaining('cannot be read')])

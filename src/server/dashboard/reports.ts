@@ -14,8 +14,9 @@ const unlessMissing = (error: NodeJS.ErrnoException): undefined => {
 }
 
 const linkOf = async (id: string, file: string): Promise<ReportLink> => {
-  const { startedAt, faults } = parseReport(await readFile(file, 'utf8'), file)
-  const counted = (wanted: string): number => faults.filter(({ verdict }) => verdict === wanted).length
+  const { startedAt, faults, applications = [] } = parseReport(await readFile(file, 'utf8'), file)
+  const judged = [...faults, ...applications.filter(({ verdict }) => verdict !== 'pass')]
+  const counted = (wanted: string): number => judged.filter(({ verdict }) => verdict === wanted).length
   return { id, startedAt, passed: counted('pass'), failed: counted('fail'), notEvaluated: counted('not-evaluated') }
 }
 
