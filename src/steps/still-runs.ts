@@ -7,19 +7,21 @@ import { holdsEntry } from '../observe/machine-facts.js'
 import type { StepContext } from './context.js'
 
 interface Lease extends KubernetesObject {
-  spec?: { renewTime?: string }
+  spec?: { renewTime?: string; leaseDurationSeconds?: number }
 }
 
 /** The kubelet renews the lease of its node in a quarter of its duration (kubelet: nodeLeaseRenewIntervalFraction). */
 export const renewsLease = async (ctx: StepContext, node: string): Promise<boolean> => {
   const path = `/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/${node}`
-  const renewed = async (): Promise<string | undefined> => (await askApiServer(ctx, (client) => client.find<Lease>(path)))?.spec?.renewTime
-  const before = await renewed()
+  const read = async (): Promise<Lease['spec']> => (await askApiServer(ctx, (client) => client.find<Lease>(path)))?.spec
+  const { renewTime: before, leaseDurationSeconds = 0 } = (await read()) ?? {}
   if (before === undefined) return false
-  const patience = { everyMs: 500, withinMs: ctx.timing.node.leaseDurationMs / 2, signal: ctx.signal }
+  // The kubelet may still run with an earlier timing.
+  const withinMs = Math.max(ctx.timing.node.leaseDurationMs, 1000 * leaseDurationSeconds) / 2
+  const patience = { everyMs: 500, withinMs, signal: ctx.signal }
   return until(
     patience,
-    async () => (await renewed()) !== before || undefined,
+    async () => (await read())?.renewTime !== before || undefined,
     () => false,
   )
 }

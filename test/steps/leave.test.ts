@@ -109,13 +109,12 @@ it.each(['10.0.0.31', '10.0.0.35'])(
   },
 )
 
-/** Observes the removal of a machine to which quorate cannot log in. `renewals`: how often its kubelet still renews its lease. */
-const observeSilent = async (phase: string, { renewals = 0, holder = 'lb-1' }): Promise<unknown> => {
-  let left = renewals
-  const lease = { spec: { renewTime: '0' } }
+/** Observes the removal of a machine to which quorate cannot log in. `renewsAt`: the look at its lease that shows a renewal. */
+const observeSilent = async (phase: string, { renewsAt = Number.POSITIVE_INFINITY, seconds = 1, holder = 'lb-1' }): Promise<unknown> => {
+  let looks = 0
   const find = async (path: string) => {
     if (!path.includes('/leases/')) return api.client.find(path)
-    return { spec: { renewTime: left > 0 ? `${left--}` : lease.spec.renewTime } }
+    return { spec: { renewTime: ++looks < renewsAt ? 'before' : 'now', leaseDurationSeconds: seconds } }
   }
   const cluster = defaultCluster()
   const ctx = {
@@ -142,7 +141,8 @@ const observeSilent = async (phase: string, { renewals = 0, holder = 'lb-1' }): 
 
 it('does not remove a machine that cannot be reached but still runs pods or has the virtual IP', async () => {
   const blocked = (sign: string) => ({ state: 'blocked', problem: { code: 'Q4089', data: { sign } } })
-  expect(await observeSilent('leave/obstacles', { renewals: 2 })).toMatchObject(blocked('its kubelet reports to the API'))
+  for (const kubelet of [{ renewsAt: 2 }, { renewsAt: 7, seconds: 40 }])
+    expect(await observeSilent('leave/obstacles', kubelet)).toMatchObject(blocked('its kubelet reports to the API'))
   expect(await observeSilent('leave/obstacles', {})).toEqual({ state: 'done' })
   expect(await observeSilent('leave/end', { holder: 'lb-2' })).toMatchObject(blocked('it has the virtual IP'))
   expect(await observeSilent('leave/end', {})).toEqual({ state: 'done' })
