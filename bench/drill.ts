@@ -6,6 +6,7 @@ import type { FaultSpec } from '../src/faults/fault.js'
 import { openFault } from '../src/faults/inject/open-fault.js'
 import { faultTable } from '../src/faults/table.js'
 import { findVictims } from '../src/faults/victims.js'
+import { workers } from '../src/model/cluster.js'
 import { withReader } from '../src/operate/access/target.js'
 import { observing } from '../src/operate/change/claims-work.js'
 import { measuredCluster } from '../src/operate/change/measured-cluster.js'
@@ -17,6 +18,7 @@ import { type Clients, startClients } from '../src/probes/start-clients.js'
 import { tell } from './support/drills.js'
 import { columns, median } from './support/figures.js'
 import { type Settings, withSettings } from './support/guide.js'
+import { deadNodesOf } from './support/needless.js'
 import { withScratch } from './support/scratch.js'
 
 // The outage of each single fault, with the timing profiles and with the settings of common guides (support/guide.ts). Unlike a drill, it
@@ -52,6 +54,13 @@ interface Outage {
   isLasting: boolean
 }
 
+interface Measured {
+  /** The runs of each fault. */
+  runs: Outage[][]
+  /** No fault meets a worker, so this counts mistakes. */
+  deadWorkers: number
+}
+
 const victimsOf = async (access: MeasuredCluster, { victim }: FaultSpec) => {
   const over = new AbortController()
   const samplers = startSamplers({ ...access, signal: over.signal })
@@ -77,7 +86,7 @@ const awaitOutage = async (clients: Clients, fromMs: number): Promise<Outage | u
   }
 }
 
-const measureSettings = (file: string): Promise<Outage[][]> =>
+const measureSettings = (file: string): Promise<Measured> =>
   withReader(file, { emit: tell, signal: new AbortController().signal }, async (session, { lab }) => {
     const access = await measuredCluster(session, lab)
     const looking = await observing(session)
@@ -105,7 +114,7 @@ const measureSettings = (file: string): Promise<Outage[][]> =>
       await clients.beginSet('outages')
       const all = faults.map((): Outage[] => [])
       for (let round = 0; round < Number(given.repeat); round++) for (const [i, spec] of faults.entries()) all[i]?.push(await once(spec))
-      return all
+      return { runs: all, deadWorkers: await deadNodesOf(access, workers(cluster)) }
     } finally {
       await clients.stop()
     }
@@ -133,9 +142,9 @@ const ratioOf = (tutorials?: Summary, own?: Summary): string => {
 raisePriority()
 await withScratch('drill', async (scratch) => {
   const settings = given.settings.split(',') as Settings[]
-  const measured: Outage[][][] = []
+  const measured: Measured[] = []
   for (const one of settings) measured.push(await withSettings(scratch, one, measureSettings))
-  const outages = faults.map(({ title }, i) => ({ title, each: measured.map((table) => summaryOf(table[i] ?? [])) }))
+  const outages = faults.map(({ title }, i) => ({ title, each: measured.map(({ runs }) => summaryOf(runs[i] ?? [])) }))
   const profiles = settings.includes('guide') ? settings.filter((one) => one !== 'guide') : []
   const heads = [
     'Fault',
@@ -147,6 +156,7 @@ await withScratch('drill', async (scratch) => {
     ...each.map(({ words }) => words),
     ...profiles.map((one) => ratioOf(each[settings.indexOf('guide')], each[settings.indexOf(one)])),
   ])
+  rows.push(['Times that a worker became NotReady', ...measured.map(({ deadWorkers }) => String(deadWorkers)), ...profiles.map(() => '')])
   columns([heads, ...rows])
   const about = { title: 'Outage of each single fault', at: new Date().toISOString(), cpus: cpus().length, cpu: cpus()[0]?.model }
   console.log(JSON.stringify({ ...about, settings, resolutionMs, columns: heads, rows, outages }))

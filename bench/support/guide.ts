@@ -20,6 +20,12 @@ const guideFlags = `  controlPlane:
       scheduler: { leader-elect-lease-duration: 15s, leader-elect-renew-deadline: 10s, leader-elect-retry-period: 2s }
 `
 
+/** The longest grace period of nodes with which Services exclude a lost worker within 8 s. */
+const eagerFlags = `  controlPlane:
+    extraArgs:
+      controllerManager: { node-monitor-grace-period: 7s }
+`
+
 const template = (name: string): string => readFileSync(packageFile(`bench/guide/${name}`), 'utf8')
 
 const on = (file: string, machine: string, script: string): Promise<unknown> =>
@@ -62,15 +68,17 @@ ${write('/etc/haproxy/haproxy.cfg', haproxy)}${write('/etc/keepalived/keepalived
   for (const { name } of controlPlanes(cluster)) await on(file, name, 'systemctl disable --now quorate-api-gate.service')
 }
 
-/** A timing profile, or `guide`: the defaults of kubeadm behind the balancers of common guides. */
-export type Settings = TimingName | 'guide'
+/** A timing profile; `guide`: the defaults of kubeadm behind the balancers of common guides; `eager`: `fast` with a grace period of 7 s. */
+export type Settings = TimingName | 'guide' | 'eager'
+
+/** `standard` has the default timings of etcd, which kubeadm does not change. */
+const variants = { guide: { timing: 'standard', flags: guideFlags }, eager: { timing: 'fast', flags: eagerFlags } } as const
 
 /** Runs `work` with the default cluster in these settings. */
 export const withSettings = <T>({ withCluster }: Scratch, settings: Settings, work: (file: string) => Promise<T>): Promise<T> => {
-  // `standard` has the default timings of etcd, which kubeadm does not change.
-  const timing = settings === 'guide' ? 'standard' : settings
+  const { timing, flags } = settings === 'guide' || settings === 'eager' ? variants[settings] : { timing: settings, flags: '' }
   const text = initText({ name: `bench-${settings}`, controlPlanes: 3, workers: 2, balancers: 2, zones: 3, timing })
-  return withCluster(settings === 'guide' ? text.replace('spec:\n', `spec:\n${guideFlags}`) : text, async (file) => {
+  return withCluster(text.replace('spec:\n', `spec:\n${flags}`), async (file) => {
     console.error(`${settings}: building the cluster`)
     await quorate(['up', file])
     if (settings === 'guide') await asInTheGuides(file)

@@ -1,7 +1,7 @@
 import { connect } from 'node:tls'
 import { until } from '../../src/base/until.js'
 import type { KubernetesObject } from '../../src/client/kubernetes-object.js'
-import { balancers, controlPlanes, type MachineSpec } from '../../src/model/cluster.js'
+import { balancers, controlPlanes, type MachineSpec, nodes } from '../../src/model/cluster.js'
 import type { MeasuredCluster } from '../../src/probes/measured-cluster.js'
 
 /** Events since the start of a cluster. They come from its own counters and logs, because samples miss events while it is slow. */
@@ -27,11 +27,13 @@ export const awaitLeaders = (access: MeasuredCluster, after: number): Promise<tr
     },
   )
 
-const deadNodesOf = async ({ connections }: MeasuredCluster): Promise<number> => {
+/** How often one of these nodes has become NotReady. */
+export const deadNodesOf = async ({ connections }: MeasuredCluster, among: readonly MachineSpec[]): Promise<number> => {
   const path = '/api/v1/namespaces/default/events'
-  type Event = KubernetesObject & { reason: string; count?: number }
+  type Event = KubernetesObject & { reason: string; count?: number; involvedObject: { name: string } }
   const { items } = await connections.anyServer.ask((client, signal) => client.list<Event>(path, { signal, deadlineMs: 10_000 }))
-  return sum(items.map(({ reason, count = 1 }) => (reason === 'NodeNotReady' ? count : 0)))
+  const own = items.filter(({ involvedObject }) => among.some(({ name }) => name === involvedObject.name))
+  return sum(own.map(({ reason, count = 1 }) => (reason === 'NodeNotReady' ? count : 0)))
 }
 
 /** Throws if a counter cannot be read. */
@@ -59,7 +61,7 @@ export const readCounters = async (access: MeasuredCluster): Promise<Counters> =
     virtualIp: sum(holders),
     restarts: sum(restarts),
     gates: sum(gates),
-    deadNodes: await deadNodesOf(access),
+    deadNodes: await deadNodesOf(access, nodes(cluster)),
   }
 }
 

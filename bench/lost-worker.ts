@@ -1,0 +1,39 @@
+import { join } from 'node:path'
+import { packageFile } from '../src/package.js'
+import type { FaultReport } from '../src/report/drill-report.js'
+import { imageArchives } from '../test/in-use/images.js'
+import { measure } from './support/command.js'
+import { drill } from './support/drills.js'
+import { collect, figuresOf, report } from './support/figures.js'
+import { type Settings, withSettings } from './support/guide.js'
+import { withScratch } from './support/scratch.js'
+import { chosenFrom, countFrom } from './support/settings.js'
+
+// What the grace period of nodes costs an application: a long one if a worker is lost, and a short one if workers only cannot reach the API.
+//   QUORATE_BENCH_ROUNDS=1   so often each      QUORATE_BENCH_ONLY=eager,fast,standard   only these settings (support/guide.ts)
+const faults = { 'worker-power': 'a worker loses power', 'workers-cut': 'workers are cut off from the API' }
+const { values, note } = collect()
+
+/** Seconds from the first to the last failed request of the application. */
+const outageOf = ({ applications = [], effectProof }: FaultReport): number => {
+  const spans = applications.flatMap(({ measured }) => measured.map(({ spanMs }) => spanMs))
+  return effectProof.proven && spans.length > 0 ? Math.max(...spans) / 1000 : Number.NaN
+}
+
+await withScratch('lost-worker', async (scratch) => {
+  const { nginx } = await imageArchives()
+  for (const settings of chosenFrom(['eager', 'fast', 'standard']))
+    await withSettings(scratch, settings as Settings, async (file) => {
+      const kubectl = (...args: string[]): Promise<unknown> => measure(['kubectl', '--file', file, '--', ...args])
+      await measure(['image', 'load', '--file', file, nginx, '--name', 'nginx:stable'])
+      await kubectl('apply', '-f', packageFile('examples/application/web.yaml'))
+      await kubectl('rollout', 'status', 'deployment/web', '--timeout=180s')
+      const probe = ['--probe', 'http://web.default.svc/']
+      const runs = await drill(file, Object.keys(faults), countFrom('QUORATE_BENCH_ROUNDS', 1), join(scratch.root, settings), probe)
+      for (const [id, words] of Object.entries(faults))
+        for (const run of runs.filter((one) => one.id === id)) note(`${settings}: ${words}`, outageOf(run))
+    })
+})
+
+const goals = { [`fast: ${faults['worker-power']}`]: 8, [`standard: ${faults['worker-power']}`]: 20 }
+report('Outage of an application', figuresOf(values, goals), { firstColumn: 'Settings' })
