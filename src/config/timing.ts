@@ -1,5 +1,7 @@
 import type { Cluster, TimingName } from '../model/cluster.js'
+import { proxyIn } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
+import { managerOf } from '../virtual-ip/managers.js'
 
 const fast: Timing = {
   name: 'fast',
@@ -39,10 +41,13 @@ const standard: Timing = {
   connectMs: 500,
   etcd: { heartbeatMs: 100, electionMs: 1000, readyCheckMs: 1000, lookMs: 200, silentMs: 600 },
   lease: { durationMs: 10_000, renewMs: 7000, retryMs: 2000 },
-  node: { statusUpdateMs: 10_000, monitorGraceMs: 50_000, monitorPeriodMs: 5000, leaseDurationMs: 40_000, tolerationMs: 60_000 },
-  http2: { readIdleMs: 10_000, pingMs: 5000 },
+  node: { ...fast.node, statusUpdateMs: 10_000, tolerationMs: 60_000 },
+  http2: { readIdleMs: 5000, pingMs: 5000 },
   apiShutdownDelayMs: 5000,
 }
+
+/** Kubernetes' default. */
+const patientGraceMs = 50_000
 
 const wideArea: Timing = {
   ...standard,
@@ -53,6 +58,7 @@ const wideArea: Timing = {
   connectMs: 2000,
   etcd: { heartbeatMs: 300, electionMs: 3000, readyCheckMs: 3000, lookMs: 500, silentMs: 1500 },
   lease: { durationMs: 15_000, renewMs: 10_000, retryMs: 2000 },
+  node: { ...standard.node, monitorGraceMs: patientGraceMs, leaseDurationMs: 40_000 },
   http2: { readIdleMs: 30_000, pingMs: 15_000 },
   apiShutdownDelayMs: 10_000,
 }
@@ -79,15 +85,26 @@ const withEtcdFlags = (timing: Timing, flags: Record<string, string> = {}): Timi
   return { ...timing, etcd }
 }
 
+type Timed = Pick<Cluster, 'timing' | 'balancer' | 'observed'> & Partial<Pick<Cluster, 'etcd' | 'machines' | 'hosted'>>
+
+/** Whether nodes are known to reach another API server within a fraction of their grace period, whatever has failed. */
+const failsOverQuickly = ({ balancer, machines = [], hosted }: Timed, timing: Timing): boolean => {
+  if (hosted || proxyIn({ balancer }) !== 'haproxy') return false
+  const count = machines.filter(({ roles }) => roles.includes('balancer')).length
+  const moveMs = count > 1 ? managerOf({ balancer })?.outages.holderLost(timing, count).highMs : undefined
+  return balancer === 'node-local' || (moveMs !== undefined && moveMs < timing.node.monitorGraceMs / 4)
+}
+
+/** If nodes that only wait for a balancer were called dead, all pods would leave their Services at once. */
+const withSafeGrace = (cluster: Timed, timing: Timing): Timing =>
+  timing.name === 'fast' || failsOverQuickly(cluster, timing)
+    ? timing
+    : { ...timing, node: { ...timing.node, monitorGraceMs: patientGraceMs } }
+
 /** All timings of a cluster, from the profile in its file. */
-export const timingOf = ({
-  timing,
-  balancer,
-  etcd,
-  observed,
-}: Pick<Cluster, 'timing' | 'balancer' | 'observed'> & Partial<Pick<Cluster, 'etcd'>>): Timing => {
-  if (observed) return observed.timing
-  const found = withEtcdFlags(timings[timing], etcd?.extraArgs)
-  if (balancer !== 'node-local') return found
+export const timingOf = (cluster: Timed): Timing => {
+  if (cluster.observed) return cluster.observed.timing
+  const found = withSafeGrace(cluster, withEtcdFlags(timings[cluster.timing], cluster.etcd?.extraArgs))
+  if (cluster.balancer !== 'node-local') return found
   return { ...found, backendCheck: { ...found.backendCheck, intervalMs: found.backendCheck.intervalMs * nodeLocalRarer } }
 }

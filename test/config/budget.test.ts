@@ -4,7 +4,7 @@ import { defaultCluster } from '../../src/config/init.js'
 import { apiServerStoppedMs, backendDetectMs, backendRefusedMs } from '../../src/config/outage/api-server.js'
 import { leaseTakeoverMs, nodeNotReadyMs } from '../../src/config/outage/cluster-parts.js'
 import { etcdElectionMs } from '../../src/config/outage/etcd.js'
-import { timings } from '../../src/config/timing.js'
+import { timingOf, timings } from '../../src/config/timing.js'
 import { balancerKinds, type Cluster, controlPlanes, timingNames } from '../../src/model/cluster.js'
 import { nothing, type Span, slowestOf, span, unbounded } from '../../src/model/span.js'
 import { proxyFrozenMs, proxyStoppedMs, virtualIpHandOverMs, virtualIpMoveMs } from '../../src/virtual-ip/keepalived/outages.js'
@@ -118,6 +118,14 @@ describe('predictOutages', () => {
   it('allows for the slower checks of nginx', () => {
     const frozenMs = (balancer) => row({ ...defaultCluster(), balancer }, /server frozen/)?.highMs
     expect(frozenMs('nginx-keepalived')).toBe(frozenMs('haproxy-keepalived') + 300)
+  })
+
+  it('shortens the grace period of standard only where nodes reach another API server quickly', () => {
+    const cluster = { ...defaultCluster(), timing: 'standard' }
+    const graceOf = (more) => timingOf({ ...cluster, ...more }).node.monitorGraceMs
+    expect([graceOf({}), graceOf({ balancer: 'node-local' })]).toEqual([18_000, 18_000])
+    for (const balancer of ['external', 'haproxy-pacemaker', 'nginx-keepalived']) expect(graceOf({ balancer })).toBe(50_000)
+    expect(graceOf({ machines: cluster.machines.filter(({ name }) => name !== 'lb-2') })).toBe(50_000)
   })
 
   it('includes the failures of all roles of a combined machine', () => {
