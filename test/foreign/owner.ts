@@ -1,6 +1,7 @@
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect, vi } from 'vitest'
+import { optionalNames } from '../../src/bundle/wanted.js'
 import type { Event } from '../../src/model/event.js'
 import { type Ended, quorate, type RunOptions } from '../lab/quorate.js'
 import { labState } from '../lab/support.js'
@@ -71,10 +72,14 @@ export const ownersCluster = (shape: Shape, labName: string, release: Release = 
     }
   }
 
-  /** Gives quorate the programs of a version, which it would otherwise download. */
-  const provide = async ({ version, programs }: Release): Promise<void> => {
-    if (version !== bundled.version)
-      await ends(0, ['bundle', 'build', version, '--from', await programs(), '--source', 'modules'], { prefix: [] })
+  /** Gives quorate the programs of a version and of its etcd. The owner's computer has no way out of the lab to download them. */
+  const provide = async ({ version, programs, tags }: Release): Promise<void> => {
+    const etcd = `etcd-${tags.etcd.split('.', 2).join('.')}`
+    const flags = [
+      ...(version === bundled.version ? [] : ['--from', await programs(), '--source', 'modules']),
+      ...(optionalNames.includes(etcd) ? ['--with', etcd] : []),
+    ]
+    if (flags.length > 0) await ends(0, ['bundle', 'build', version, ...flags], { prefix: [] })
   }
 
   const start = async (): Promise<void> => {
