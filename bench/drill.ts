@@ -6,6 +6,7 @@ import type { FaultSpec } from '../src/faults/fault.js'
 import { openFault } from '../src/faults/inject/open-fault.js'
 import { faultTable } from '../src/faults/table.js'
 import { findVictims } from '../src/faults/victims.js'
+import { workers } from '../src/model/cluster.js'
 import { withReader } from '../src/operate/access/target.js'
 import { observing } from '../src/operate/change/claims-work.js'
 import { measuredCluster } from '../src/operate/change/measured-cluster.js'
@@ -17,11 +18,12 @@ import { type Clients, startClients } from '../src/probes/start-clients.js'
 import { tell } from './support/drills.js'
 import { columns, median } from './support/figures.js'
 import { type Settings, withSettings } from './support/guide.js'
+import { deadNodesOf } from './support/needless.js'
 import { withScratch } from './support/scratch.js'
 
 // The outage of each single fault, with the timing profiles and with the settings of common guides (support/guide.ts). Unlike a drill, it
 // sends only reads on new connections, so that two processors bear a rate with a fine resolution.
-//   --settings a,b   default fast,standard,guide      --repeat N   runs of each fault; default 3      --faults a,b   other faults
+//   --settings a,b   default guide,standard,fast      --repeat N   runs of each fault; default 3      --faults a,b   other faults
 const usualFaults = [
   ...['proxy-kill', 'proxy-freeze', 'keepalived-kill', 'holder-power', 'holder-deaf'],
   ...['apiserver-kill', 'apiserver-freeze', 'etcd-leader-kill', 'etcd-leader-freeze', 'etcd-follower-freeze'],
@@ -29,7 +31,7 @@ const usualFaults = [
 ]
 const { values: given } = parseArgs({
   options: {
-    settings: { type: 'string', default: 'fast,standard,guide' },
+    settings: { type: 'string', default: 'guide,standard,fast' },
     repeat: { type: 'string', default: '3' },
     faults: { type: 'string', default: usualFaults.join() },
   },
@@ -52,6 +54,13 @@ interface Outage {
   isLasting: boolean
 }
 
+interface Measured {
+  /** The runs of each fault. */
+  runs: Outage[][]
+  /** No fault meets a worker, so this counts mistakes. */
+  deadWorkers: number
+}
+
 const victimsOf = async (access: MeasuredCluster, { victim }: FaultSpec) => {
   const over = new AbortController()
   const samplers = startSamplers({ ...access, signal: over.signal })
@@ -62,13 +71,13 @@ const victimsOf = async (access: MeasuredCluster, { victim }: FaultSpec) => {
   return machines
 }
 
-/** From the first to the last failed request since `fromMs`. */
-const awaitOutage = async (clients: Clients, fromMs: number): Promise<Outage> => {
+/** From the first to the last failed request since `fromMs`. Undefined if the load client has stalled. */
+const awaitOutage = async (clients: Clients, fromMs: number): Promise<Outage | undefined> => {
   for (;;) {
     await pause(250)
     const nowMs = monotonicMs()
     const samples = clients.series(fromMs, nowMs).flatMap((one) => (one.probe === 'new connection' ? one.samples : []))
-    if (samples.filter((one) => one.void).length > 0.2 * samples.length) throw new Error('could not measure: the load client has stalled')
+    if (samples.filter((one) => one.void).length > 0.2 * samples.length) return undefined
     const windows = windowsOf(samples.sort((a, b) => a.atMs - b.atMs))
     const [first, last] = [windows[0], windows.at(-1)]
     const endMs = last ? (last.toMs ?? nowMs) : fromMs
@@ -77,13 +86,13 @@ const awaitOutage = async (clients: Clients, fromMs: number): Promise<Outage> =>
   }
 }
 
-const measureSettings = (file: string): Promise<Outage[][]> =>
+const measureSettings = (file: string): Promise<Measured> =>
   withReader(file, { emit: tell, signal: new AbortController().signal }, async (session, { lab }) => {
     const access = await measuredCluster(session, lab)
     const looking = await observing(session)
     const { cluster, fleet } = access
     const clients = await startClients(access, { rates })
-    const once = async (spec: FaultSpec): Promise<Outage> => {
+    const once = async (spec: FaultSpec, attemptsLeft = 2): Promise<Outage> => {
       const scope = { cluster, fleet, ...(lab ? { lab } : {}), id: spec.id, undoAfterMs: 90_000 }
       const fault = await openFault(spec, await victimsOf(access, spec), scope)
       await fault.prepare()
@@ -96,6 +105,8 @@ const measureSettings = (file: string): Promise<Outage[][]> =>
       for (const { proven, says } of [effect, await fault.awaitUndone(120_000)]) if (!proven) throw new Error(`${spec.id}: ${says}`)
       const { ok } = await waitForClaims(looking, { deadlineMs: 180_000, everyMs: 500 })
       if (!ok) throw new Error(`could not measure: checks still fail after ${spec.id}`)
+      if (!outage && attemptsLeft === 0) throw new Error(`could not measure ${spec.id}: the load client has stalled`)
+      if (!outage) return once(spec, attemptsLeft - 1)
       console.error(`  ${spec.id}: ${Math.round(outage.ms)} ms${outage.isLasting ? ', until the revert' : ''}`)
       return outage
     }
@@ -103,7 +114,7 @@ const measureSettings = (file: string): Promise<Outage[][]> =>
       await clients.beginSet('outages')
       const all = faults.map((): Outage[] => [])
       for (let round = 0; round < Number(given.repeat); round++) for (const [i, spec] of faults.entries()) all[i]?.push(await once(spec))
-      return all
+      return { runs: all, deadWorkers: await deadNodesOf(access, workers(cluster)) }
     } finally {
       await clients.stop()
     }
@@ -118,15 +129,34 @@ const summaryOf = (runs: readonly Outage[]) => {
   return { ms: median(all), isLasting, all, words: isLasting ? 'until repaired' : `${seconds(median(all))}${range}` }
 }
 
+type Summary = ReturnType<typeof summaryOf>
+
+/** Only where the tutorials' outage exceeds two seconds. An outage below the resolution counts as that long. */
+const ratioOf = (tutorials?: Summary, own?: Summary): string => {
+  if (!tutorials || !own || tutorials.ms <= 2000) return ''
+  const isLeast = tutorials.isLasting || own.ms < resolutionMs
+  return `${isLeast ? 'over ' : ''}${(tutorials.ms / Math.max(own.ms, resolutionMs)).toFixed(1)}`
+}
+
 // As in a drill.
 raisePriority()
 await withScratch('drill', async (scratch) => {
   const settings = given.settings.split(',') as Settings[]
-  const measured: Outage[][][] = []
+  const measured: Measured[] = []
   for (const one of settings) measured.push(await withSettings(scratch, one, measureSettings))
-  const outages = faults.map(({ title }, i) => ({ title, each: measured.map((table) => summaryOf(table[i] ?? [])) }))
-  const heads = ['Fault', ...settings.map((one) => (one === 'guide' ? 'Tutorials, s' : `${one}, s`))]
-  const rows = outages.map(({ title, each }) => [title, ...each.map(({ words }) => words)])
+  const outages = faults.map(({ title }, i) => ({ title, each: measured.map(({ runs }) => summaryOf(runs[i] ?? [])) }))
+  const profiles = settings.includes('guide') ? settings.filter((one) => one !== 'guide') : []
+  const heads = [
+    'Fault',
+    ...settings.map((one) => (one === 'guide' ? 'Tutorials, s' : `${one}, s`)),
+    ...profiles.map((one) => `Tutorials / ${one}`),
+  ]
+  const rows = outages.map(({ title, each }) => [
+    title,
+    ...each.map(({ words }) => words),
+    ...profiles.map((one) => ratioOf(each[settings.indexOf('guide')], each[settings.indexOf(one)])),
+  ])
+  rows.push(['Times that a worker became NotReady', ...measured.map(({ deadWorkers }) => String(deadWorkers)), ...profiles.map(() => '')])
   columns([heads, ...rows])
   const about = { title: 'Outage of each single fault', at: new Date().toISOString(), cpus: cpus().length, cpu: cpus()[0]?.model }
   console.log(JSON.stringify({ ...about, settings, resolutionMs, columns: heads, rows, outages }))
