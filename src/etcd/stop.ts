@@ -1,5 +1,5 @@
 import { until } from '../base/until.js'
-import { etcdMachines, quorumOf } from '../model/cluster.js'
+import { etcdMachines, quorumOf, topologyOf } from '../model/cluster.js'
 import type { EtcdMemberFacts } from '../model/observed.js'
 import { problemError } from '../model/problem.js'
 import { type EtcdAccess, retry } from './access.js'
@@ -22,6 +22,21 @@ export interface ServingAccess extends EtcdAccess {
 export const prepareToStop = async (access: ServingAccess, machine: string): Promise<void> => {
   const member = await requireOthers(access, machine)
   if (member) await handOverLeader(access, member)
+}
+
+/**
+ * The same if the API server on the machine ends first, and then the member gets SIGTERM. While etcd moves its leadership, the leader rejects the
+ * writes of its own clients, and their immediate retries too. So if that API server is the only one that uses the member, the move is left to etcd,
+ * which makes it on SIGTERM. It does not look at the health of the successor, so all members must be fit to lead.
+ */
+export const prepareToStopAfterApiServer = async (access: ServingAccess, machine: string): Promise<void> => {
+  const member = await requireOthers(access, machine)
+  if (member && !(topologyOf(access.cluster) === 'stacked' && (await canAllLead(access)))) await handOverLeader(access, member)
+}
+
+const canAllLead = async (access: EtcdAccess): Promise<boolean> => {
+  const list = await agreedMembers(access)
+  return list !== undefined && (await observeVoters(access, list)).every((one) => isHealthy(one) && one.status?.alarms.length === 0)
 }
 
 /**

@@ -2,7 +2,7 @@ import { sha256 } from '../base/sha256.js'
 import type { EtcdAccess } from '../etcd/access.js'
 import { agreedMembers, memberAt } from '../etcd/members.js'
 import { promote } from '../etcd/membership.js'
-import { prepareToStop } from '../etcd/stop.js'
+import { prepareToStop, prepareToStopAfterApiServer } from '../etcd/stop.js'
 import { unsafeEncryption } from '../features/encryption/steps/unsafe-change.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
@@ -195,7 +195,8 @@ const restart = async (ctx: StepContext, machine: string, facts: MachineFacts, s
   )
   // Without its manifest, the member does not run, and the others may need it for a quorum.
   const member = outputs.find(({ path, live }) => path === etcdManifest && live !== undefined)
-  if (member?.action === 'write') await prepareToStop(ctx, machine)
+  const restartsApi = outputs.some(({ path, action }) => path === manifestOf('kube-apiserver') && action === 'write')
+  if (member?.action === 'write') await (restartsApi ? prepareToStopAfterApiServer : prepareToStop)(ctx, machine)
   // After a failed or killed restart, the previous configuration must not count as applied.
   await target.write([{ ...stamp.file, content: unfinished }])
   const promotes = await usesLearner(ctx, machine)

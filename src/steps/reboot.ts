@@ -7,7 +7,7 @@ import { cordonedFor, type Node, nodePath, readNode, uncordon } from '../drain/c
 import { admitDaemonPods, keepsDaemonPodsAway, readyDaemonSetsOn } from '../drain/daemon-pods.js'
 import { isLeaving, podName, podsOn } from '../drain/pods.js'
 import { endTurn } from '../drain/turn.js'
-import { prepareToStop, requireOthers } from '../etcd/stop.js'
+import { prepareToStopAfterApiServer, requireOthers } from '../etcd/stop.js'
 import { bootIdOf } from '../machine/boot-id.js'
 import { guestScript } from '../machine/guest-script.js'
 import { nodes } from '../model/cluster.js'
@@ -55,7 +55,7 @@ const handOver = async (ctx: StepContext, machine: string): Promise<string[]> =>
   await requireOthers(ctx, machine)
   const drained = isNode(ctx, machine) ? await movePods(ctx, machine, `reboot/machine/${machine}`, { how: 'reboot' }) : undefined
   if (drained) await stopDaemonPods(ctx, machine)
-  await prepareToStop(ctx, machine)
+  await prepareToStopAfterApiServer(ctx, machine)
   ctx.signal?.throwIfAborted()
   return drained?.left ?? []
 }

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { MemberClient } from '../../src/etcd/access.js'
 import { handOverLeader } from '../../src/etcd/leader.js'
-import { prepareToStop } from '../../src/etcd/stop.js'
+import { prepareToStop, prepareToStopAfterApiServer } from '../../src/etcd/stop.js'
 import { quorumOf } from '../../src/model/cluster.js'
 import { clusterOf, MemberModel } from './support/model.js'
 
@@ -38,6 +38,30 @@ describe('before a member is stopped', () => {
     expect(model.done).toEqual([])
     await prepareToStop(access, 'm1')
     expect(model.done).toEqual(['lead m2'])
+  })
+
+  it.each([
+    ['all members are fit, beside their API servers', ['control-plane', 'etcd'], () => {}, []],
+    ['other API servers use it too', ['etcd'], () => {}, ['lead m2']],
+    ['a member is down', ['control-plane', 'etcd'], (model) => model.stop('m2'), ['lead m3']],
+    [
+      'a member has an alarm',
+      ['control-plane', 'etcd'],
+      (model, access) => {
+        for (const { client } of access.etcd) {
+          const { status } = client
+          client.status = async () => ({ ...(await status()), alarms: [{ memberId: model.member('m2').id, alarm: 'CORRUPT' }] })
+        }
+      },
+      ['lead m3'],
+    ],
+  ])('after its API server, the transfer is left to etcd only where that is safe: %s', async (_, roles, spoil, done) => {
+    const model = new MemberModel(1, 2, 3, 4, 5)
+    const cluster = clusterOf(1, 2, 3, 4, 5)
+    const access = model.access({ ...cluster, machines: cluster.machines.map((one) => ({ ...one, roles })) })
+    spoil(model, access)
+    await prepareToStopAfterApiServer(access, 'm1')
+    expect(model.done).toEqual(done)
   })
 
   it('the follower with the longest log becomes the leader', async () => {
