@@ -22,9 +22,14 @@ import { withScratch } from './support/scratch.js'
 //   --settings a,b   timing profiles, and `guide` for kubeadm's defaults (support/guide.ts); default fast,standard,guide
 //   --faults a,b     default: all faults of the category overload
 //   --mild           less overload than in a drill
-// A fault that is named several times runs as often.
+//   --repeat N       runs of each fault; a cell has the worst of them
 const { values: given } = parseArgs({
-  options: { settings: { type: 'string', default: 'fast,standard,guide' }, faults: { type: 'string' }, mild: { type: 'boolean' } },
+  options: {
+    settings: { type: 'string', default: 'fast,standard,guide' },
+    faults: { type: 'string' },
+    mild: { type: 'boolean' },
+    repeat: { type: 'string', default: '1' },
+  },
 })
 
 /** Replaces parameters of the scripts. */
@@ -75,6 +80,10 @@ const awaitCalm = async (series: Samples, sinceMs: number): Promise<number> => {
 
 const isRejected = ({ why = '' }: Sample): boolean => /refused|reset|closed|no route/.test(why)
 
+const unknown = '?'
+const worstOf = (cells: readonly string[]): string =>
+  cells.filter((one) => one !== unknown).sort((a, b) => Number(b) - Number(a))[0] ?? unknown
+
 const measureFault = async (access: MeasuredCluster, series: Samples, spec: FaultSpec): Promise<string[]> => {
   const { cluster, fleet } = access
   const fault = await openFault(spec, controlPlanes(cluster), { cluster, fleet, id: spec.id, undoAfterMs: spec.holdMs + 60_000 })
@@ -96,9 +105,9 @@ const measureFault = async (access: MeasuredCluster, series: Samples, spec: Faul
   const after = await readCounters(access)
   const reads = series(fromMs, toMs).flatMap((one) => (one.probe === 'new connection' ? one.samples : []))
   const valid = reads.filter((one) => !one.void)
-  if (valid.length < (0.8 * rates.newHz * spec.holdMs) / 1000)
-    throw new Error(`could not measure ${spec.id}: only ${valid.length} requests were sent on time`)
-  const share = (count: number): string => String(Math.ceil((100 * count) / valid.length))
+  // If the load client has stalled, the shares are unknown. The counters do not depend on it.
+  const isOnTime = valid.length >= (0.8 * rates.newHz * spec.holdMs) / 1000
+  const share = (count: number): string => (isOnTime ? String(Math.ceil((100 * count) / valid.length)) : unknown)
   const failed = valid.filter((one) => !one.ok)
   const rejected = failed.filter(isRejected).length
   const counted = (['etcdLeader', 'controllers', 'virtualIp', 'restarts', 'gates', 'deadNodes'] as const).map(
@@ -115,12 +124,14 @@ const measureSettings = (file: string): Promise<string[][]> =>
       const series: Samples = (fromMs, toMs) => clients.series(fromMs, toMs)
       await clients.beginSet('overload')
       await awaitCalm(series, monotonicMs())
-      const rows: string[][] = []
-      for (const spec of faults) {
-        rows.push(await measureFault(access, series, spec))
-        console.error(`  ${rows.at(-1)?.join(' | ')}`)
-      }
-      return rows
+      const runs = faults.map((): string[][] => [])
+      for (let round = 0; round < Number(given.repeat); round++)
+        for (const [i, spec] of faults.entries()) {
+          const cells = await measureFault(access, series, spec)
+          runs[i]?.push(cells)
+          console.error(`  ${cells.join(' | ')}`)
+        }
+      return runs.map((rows) => heads.slice(1).map((_, column) => worstOf(rows.map((row) => row[column] ?? unknown))))
     } finally {
       await clients.stop()
     }
