@@ -24,8 +24,8 @@ const fast: Timing = {
   // Not shorter than an election: until it is over, no API server can reach etcd, and those that recover in a moment must not be marked
   // down. With 300 ms this happened, and all traffic went to the server whose member was frozen.
   etcd: { heartbeatMs: 50, electionMs: 500, readyCheckMs: 500, lookMs: 100, silentMs: 300 },
-  // A leader that cannot renew its lease exits. With 3 s, a slow disk or a few expensive lists are enough for that.
-  lease: { durationMs: 9000, renewMs: 7000, retryMs: 500 },
+  // A leader that cannot renew its lease exits. With less time, or more frequent renewals, a slow disk is enough for that.
+  lease: { durationMs: 10_000, renewMs: 8000, retryMs: 1000 },
   // Workers bear ten seconds without the endpoint: 2.5 s since the last renewal, the outage, and the pause before the next attempt.
   node: { statusUpdateMs: 4000, monitorGraceMs: 18_000, monitorPeriodMs: 500, leaseDurationMs: 10_000, tolerationMs: 30_000 },
   http2: { readIdleMs: 5000, pingMs: 3000 },
