@@ -30,13 +30,14 @@ const { values, note } = collect()
 
 const writeOnce = (api: KubernetesClient, n: number): Promise<string | undefined> => {
   const name = `written-${n % objects}`
-  const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name }, data: { n: String(n) } }
-  const path = `/api/v1/namespaces/default/configmaps/${name}?force=true`
-  return api.patch(path, body, { type: 'apply', deadlineMs: 5000 }).then(() => undefined, reasonOf)
+  const body = { apiVersion: 'v1', kind: 'ConfigMap', metadata: { name, namespace: 'default' }, data: { n: String(n) } }
+  return api.apply(body, { deadlineMs: 5000 }).then(() => undefined, reasonOf)
 }
 
 const during = async (api: KubernetesClient, args: readonly string[], file: string): Promise<void> => {
   const verb = args.join(' ')
+  const refusal = await writeOnce(api, 0)
+  if (refusal !== undefined) throw new Error(`could not measure: a write fails before ${verb}: ${refusal}`)
   let [isOver, once, twice] = [false, 0, 0]
   const write = async (n: number): Promise<void> => {
     const first = await writeOnce(api, n)
