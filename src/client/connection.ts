@@ -47,6 +47,10 @@ export class EndpointAgent extends Agent {
     )
   }
 
+  closeIdle(): void {
+    for (const socket of Object.values(this.freeSockets).flat()) socket?.destroy()
+  }
+
   /** Opens a connection for this version of HTTP. */
   async open(call: CallState, protocol: Protocol): Promise<Duplex> {
     const { host, port, dial, tls } = this.#endpoint

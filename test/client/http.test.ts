@@ -146,6 +146,25 @@ describe('requests', () => {
     await failure(http.request({ method: 'POST', path: '/cut', body: {} }))
     expect(dial.count).toBe(before)
   })
+
+  it.each(['GET', 'PUT'])('fails on at most one of its idle connections after the address has moved: %s', async (method) => {
+    const known = new Set()
+    let hasMoved = false
+    const port = await listen(
+      tlsServer((request, response) => {
+        if (!hasMoved) known.add(request.socket)
+        if (hasMoved && known.has(request.socket)) request.socket.destroy()
+        else response.end('ok')
+      }),
+    )
+    const { http } = clientOf(port)
+    const send = () => http.request({ method, path: '/' })
+    await Promise.all([send(), send(), send()])
+    expect(known.size).toBe(3)
+    hasMoved = true
+    if (method === 'PUT') await failure(send())
+    expect((await send()).status).toBe(200)
+  })
 })
 
 describe('phases', () => {
