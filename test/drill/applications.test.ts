@@ -74,7 +74,7 @@ describe.concurrent('a drill with a probe', () => {
     const { report } = result
     expect(report.faults.map(({ verdict }) => verdict)).toEqual(['pass', 'pass', 'pass'])
     expect(report.applications).toMatchObject([{ says: 'failed in zone-power' }])
-    expect(inFault(result, 'zone-power').applications[0].limitMs).toBe(36_100)
+    expect(inFault(result, 'zone-power').applications[0].limitMs).toBe(38_200)
     expect([exitStatusOf(report), summaryOf(report).label]).toEqual([4, 'Application failed'])
     for (const text of [drillSummary(result, pen).join('\n'), reportHtml(report), reportMarkdown(report), reportJunit(report)]) {
       expect(text).toContain('it has one replica, on w-1')
