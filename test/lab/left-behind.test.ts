@@ -4,13 +4,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { packageFile } from '../../src/package.js'
+import { labState } from './support.js'
 import { hostNetwork, tracesOf } from './traces.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-left-'))
 afterAll(() => rmSync(dir, { recursive: true }))
 
 describe('a test file that creates machines', () => {
-  it.each(['fails', 'killed'])('leaves nothing on this computer if the process ends this way: %s', async (how) => {
+  it.each(['fails', 'killed', 'orphaned'])('leaves nothing on this computer if the process ends this way: %s', async (how) => {
     const before = hostNetwork()
     const [name, found] = [`t-left-${how}`, join(dir, how)]
     // Without the variables that vitest sets for its workers, because this process is one of them.
@@ -22,6 +23,8 @@ describe('a test file that creates machines', () => {
     expect(vitest.status, vitest.stdout + vitest.stderr).toBe(1)
     const { root, traces } = JSON.parse(readFileSync(found, 'utf8')) as { root: string; traces: string[] }
     expect(traces.map((one) => one.split(' ')[0])).toEqual(expect.arrayContaining(['process', 'mount', 'cgroup']))
+    // Its cleanup process is dead too, so the next test cleans up.
+    if (how === 'orphaned') await labState().clean()
     await expect.poll(() => [...tracesOf(name, root), ...(existsSync(root) ? [root] : [])], { timeout: 20_000 }).toEqual([])
     expect(hostNetwork()).toBe(before)
   })

@@ -1,10 +1,10 @@
 import { spawn } from 'node:child_process'
 import { mkdtempSync } from 'node:fs'
-import { fileURLToPath } from 'node:url'
 import { ensureBundle } from '../../src/bundle/ensure.js'
 import { defaults } from '../../src/config/defaults.js'
 import type { LabImage } from '../../src/lab/image.js'
 import type { Cluster } from '../../src/model/cluster.js'
+import { janitorProgram, recordJanitor, removeOrphans } from './orphans.js'
 
 /** A cluster with machines m-1, m-2 ... at .11, .12 ... of a /24, for tests of machines only. */
 export const machinesOnly = (name: string, count: number, subnet = '10.97.5.0/24'): Cluster => {
@@ -44,11 +44,14 @@ export const labImage = async (): Promise<LabImage> => {
  * function at the end.
  */
 export const labState = (...labs: string[]): { root: string; clean: () => Promise<void> } => {
-  const root = mkdtempSync('/var/tmp/quorate-lab-')
-  const janitor = spawn(process.execPath, [fileURLToPath(new URL('./janitor.mjs', import.meta.url)), root, ...labs], {
+  const rootPrefix = '/var/tmp/quorate-lab-'
+  removeOrphans(rootPrefix)
+  const root = mkdtempSync(rootPrefix)
+  const janitor = spawn(process.execPath, [janitorProgram, root, ...labs], {
     stdio: ['pipe', 'ignore', 'inherit'],
     detached: true,
   })
+  recordJanitor(root, janitor.pid, labs)
   const ended = new Promise<void>((resolve) => janitor.once('exit', () => resolve()))
   return {
     root,
