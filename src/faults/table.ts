@@ -101,9 +101,11 @@ export const chooseFaults = (cluster: Cluster, lab: boolean, selection: Selectio
   const problems = only
     .filter((name) => !faultTable.some((one) => one.id === name || one.category === name))
     .map((name) => problem('unknown-fault', { name }))
+  const lackFor = (fault: FaultSpec): string | undefined => lackOf([fault.requires, ...(fault.alsoRequires ?? [])], cluster)
+  // A lab can afford a real outage as its control, if it has a quorum to lose.
+  const losesQuorum = lab && controls.some((control) => control.id === 'quorum-lost' && !lackFor(control))
   const isSelected = ({ id, category, control }: FaultSpec): boolean => {
-    // A lab can afford a real outage as its control.
-    if (control) return !lab || id !== 'probe-path-cut' || only.includes(id)
+    if (control) return !losesQuorum || id !== 'probe-path-cut' || only.includes(id)
     return only.length > 0 ? only.includes(id) || only.includes(category) : profile === 'full' || quickFaults.includes(id)
   }
   const chosen: Chosen = { faults: [], leftOut: [], risks: [], problems }
@@ -111,9 +113,7 @@ export const chooseFaults = (cluster: Cluster, lab: boolean, selection: Selectio
     const isNamed = only.includes(fault.id)
     if (!isNamed && isOfOtherManager(fault, cluster)) continue
     const because =
-      lackOf([fault.requires, ...(fault.alsoRequires ?? [])], cluster) ??
-      (lab ? undefined : reasonOnHosts(fault, cluster, selection, hosts)) ??
-      lackOfKernel(fault, cluster, kernels)
+      lackFor(fault) ?? (lab ? undefined : reasonOnHosts(fault, cluster, selection, hosts)) ?? lackOfKernel(fault, cluster, kernels)
     if (because) chosen.leftOut.push({ fault, because })
     else chosen.faults.push(fitToManager(fault, cluster))
     const risk = lab || because ? undefined : riskOf(fault, cluster, hosts)
