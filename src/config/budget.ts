@@ -31,7 +31,7 @@ import {
 } from './outage/api-server.js'
 import { controllersTakeoverMs, dnsPodLostMs, leaseTakeoverMs, nodeNotReadyMs, podReplacementMs } from './outage/cluster-parts.js'
 import { addressMoveMs, proxyKilledMs } from './outage/entry.js'
-import { etcdClientMs, etcdElectionMs } from './outage/etcd.js'
+import { etcdClientMs, etcdElectionMs, hasEtcdChecks, silentLeaderMs } from './outage/etcd.js'
 import { lostWith } from './survives.js'
 import { timingOf } from './timing.js'
 
@@ -118,7 +118,7 @@ const silentMachines = (shape: Shape, gone: readonly MachineSpec[]): Span => {
     ...(hasVirtualIp(cluster) && has('balancer') ? [addressMoveMs(cluster, 'holderLost')] : []),
     ...(has('control-plane') ? [silentServer(shape)] : []),
     ...(!cluster.etcd.external && has('etcd') ? [etcdElectionMs(timing)] : []),
-    ...(topologyOf(cluster) === 'external-etcd' && has('etcd') ? [etcdClientMs()] : []),
+    ...(topologyOf(cluster) === 'external-etcd' && has('etcd') ? [hasEtcdChecks(cluster) ? silentLeaderMs(timing) : etcdClientMs()] : []),
   )
 }
 

@@ -14,7 +14,7 @@ import {
 } from '../config/outage/api-server.js'
 import { controllersTakeoverMs, dnsPodLostMs, leaseTakeoverMs } from '../config/outage/cluster-parts.js'
 import { addressClaimedMs, addressMoveMs, holderCutOffMs, holderDeafMs, managerLostMs, proxyKilledMs } from '../config/outage/entry.js'
-import { etcdElectionMs, etcdHandOverMs } from '../config/outage/etcd.js'
+import { etcdElectionMs, etcdHandOverMs, hasEtcdChecks, silentLeaderMs, silentMemberMs } from '../config/outage/etcd.js'
 import { timingOf } from '../config/timing.js'
 import { seriousOutageMs } from '../doctor/finding.js'
 import type { FaultSpec, PredictionKey } from '../faults/fault.js'
@@ -61,10 +61,12 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
   const stacked = topologyOf(cluster) === 'stacked'
   const moved = addressMoveMs(cluster, 'holderLost')
   const handedOver = addressMoveMs(cluster, 'handOver')
+  const separateLeader = hasEtcdChecks(cluster) ? silentLeaderMs(t) : etcdElectionMs(t)
+  const separateFollower = hasEtcdChecks(cluster) ? silentMemberMs(t) : nothing('API servers use the other members')
   /**
    * With stacked etcd, an API server without its member is taken out of service. With external etcd, it continues with the other members.
    */
-  const withElection = (server: Span): Span => (stacked ? slowestOf(etcdElectionMs(t), server) : etcdElectionMs(t))
+  const withElection = (server: Span): Span => (stacked ? slowestOf(etcdElectionMs(t), server) : separateLeader)
   switch (key) {
     case 'nothing':
       return nothing('new connections are not affected')
@@ -97,7 +99,7 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
       // The API server beside it has lost its member in any case.
       return stacked ? slowestOf(etcdHandOverMs(t), serverWithoutMember(t, cluster)) : etcdHandOverMs(t)
     case 'etcd-follower-lost':
-      return stacked ? serverWithoutMember(t, cluster) : nothing('API servers use the other members')
+      return stacked ? serverWithoutMember(t, cluster) : separateFollower
     case 'holder-lost':
       return colocated(cluster) ? slowestOf(moved, withElection(silent)) : moved
     case 'holder-deaf':

@@ -17,6 +17,7 @@ import { containerdFiles } from './containerd.js'
 import { defragmentFiles, defragmentTimer } from './defragment.js'
 import { nodeLocalPort, proxyPlace } from './endpoint.js'
 import { etcdConfigPath, etcdUnitPath, renderEtcdConfig, renderEtcdUnit } from './etcd.js'
+import { etcdChecksFiles, needsEtcdChecks } from './etcd-checks.js'
 import { etcdGateFiles, etcdGateUnit, needsEtcdGate } from './etcd-health-gate.js'
 import { haproxyConfigPath, haproxySessionsPath, renderHaproxy } from './haproxy.js'
 import { hostsBlockPath, renderHostsBlock } from './hosts.js'
@@ -134,6 +135,7 @@ const workerFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, opt
 const healthGateFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing): ManagedFile[] => [
   ...(machine.roles.includes('etcd') && needsEtcdGate(cluster) ? etcdGateFiles() : []),
   ...(needsApiGate(cluster, machine) ? apiGateFiles(machine, timing) : []),
+  ...(needsEtcdChecks(cluster, machine) ? etcdChecksFiles(cluster, timing) : []),
 ]
 
 /** All files without secrets for the roles of one machine, sorted by path. Keys and certificates come from pki/. */

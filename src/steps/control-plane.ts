@@ -13,15 +13,14 @@ import type { MachineFacts } from '../model/observed.js'
 import type { Interrupted } from '../model/plan.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
-import { apiGateUnit, needsApiGate } from '../render/api-health-gate.js'
 import { apiServerUrl } from '../render/endpoint.js'
-import { etcdGateUnit, needsEtcdGate } from '../render/etcd-health-gate.js'
 import { etcdPatchPath, kubeadmConfigPath, withoutEndpoint, withoutImageTags } from '../render/kubeadm.js'
 import { awaitNode } from './await-node.js'
 import type { StepContext } from './context.js'
 import { effectsOf } from './edits/compare.js'
 import { recordPath, withRecords } from './edits/last-written.js'
 import { requireOverwrite, setAsideFiles } from './edits/set-aside.js'
+import { healthGatesOf, idleGateOf, removeFormerGates } from './health-gates.js'
 import { type Stamp, stampOf, stampPath } from './stamp.js'
 import {
   digestsPath,
@@ -65,17 +64,6 @@ export const kubeadmStamp = async (ctx: StepContext, machine: string): Promise<S
 export const etcdManifest = manifestOf('etcd')
 export const controlPlaneFiles = [...staticPods.map(manifestOf), ...kubeletFiles, digestsPath]
 
-/** Units that reject connections to etcd and the API server while these cannot serve. */
-const healthGatesOf = (ctx: StepContext, machine: string): string[] => {
-  const { cluster } = ctx
-  const self = controlPlanes(cluster).find((m) => m.name === machine)
-  const etcdGate = hasMember(ctx, machine) && needsEtcdGate(cluster)
-  return [...(etcdGate ? [etcdGateUnit] : []), ...(self && needsApiGate(cluster, self) ? [apiGateUnit] : [])]
-}
-
-/** An API server that no longer uses the etcd member on its machine must not depend on it. */
-const removeApiGate = `systemctl disable --now --quiet ${apiGateUnit} && rm -f /etc/systemd/system/${apiGateUnit} && systemctl daemon-reload`
-
 /** Whether the API server uses a member without a vote, which answers none of its requests. */
 const usesLearner = async (ctx: StepContext, machine: string): Promise<boolean> => {
   if (!hasMember(ctx, machine) || topologyOf(ctx.cluster) !== 'stacked' || !(await ctx.inService())) return false
@@ -117,10 +105,8 @@ const seeFacts = (ctx: StepContext, machine: string, facts: MachineFacts, stamp:
   if (facts.units['kubelet.service'] !== 'active') return { state: 'todo', reason: 'kubelet is not running' }
   if (facts.outdated?.includes('kubelet.service'))
     return { state: 'todo', reason: 'kubelet still runs the previous version', interrupts: ['kubelet'] }
-  // The gate of etcd ends itself when etcd serves.
-  if (healthGatesOf(ctx, machine).includes(apiGateUnit) && facts.units[apiGateUnit] !== 'active')
-    return { state: 'todo', reason: 'the API health gate is not running' }
-  return { state: 'done' }
+  const idle = idleGateOf(ctx, facts)
+  return idle ? { state: 'todo', reason: `${idle} is not running` } : { state: 'done' }
 }
 
 const interruptedOn = (ctx: StepContext, machine: string): Interrupted[] =>
@@ -222,8 +208,7 @@ const start = async (ctx: StepContext, machine: string, desired?: readonly Manag
     // kubeadm would apply the patches that an earlier attempt has left.
     if (desired && isFirstStart(facts)) await removeUnusedParts(target, desired)
     await (isFirstStart(facts) ? startFirst(ctx, machine) : restart(ctx, machine, facts, stamp))
-    if (facts.units[apiGateUnit] === 'active' && !healthGatesOf(ctx, machine).includes(apiGateUnit))
-      await target.sh(removeApiGate, { timeoutMs: 30_000 })
+    await removeFormerGates(ctx, facts)
     if (facts.outdated?.includes('kubelet.service')) await awaitNode(ctx, machine)
     if (desired && !isFirstStart(facts)) await removeUnusedParts(target, desired)
     await target.write([stamp.file])

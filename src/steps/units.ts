@@ -8,6 +8,7 @@ import { apiGateUnit } from '../render/api-health-gate.js'
 import { apiSocket } from '../render/api-socket.js'
 import { balancerWatchUnits } from '../render/balancer-watches.js'
 import { proxyPlace } from '../render/endpoint.js'
+import { etcdChecksUnit } from '../render/etcd-checks.js'
 import { haproxyConfigPath } from '../render/haproxy.js'
 import { nginxConfigPath } from '../render/nginx.js'
 import { networkUnit, watchUnit } from '../render/routes.js'
@@ -40,6 +41,7 @@ export const managedUnits = [
   shutdownWatchUnit,
   apiSocket,
   apiGateUnit,
+  etcdChecksUnit,
   ...metricsUnits,
 ]
 

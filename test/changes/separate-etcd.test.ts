@@ -39,6 +39,7 @@ describe('etcd on machines of its own', () => {
 
   it('runs as a systemd service, and every API server uses every member', async () => {
     expect(await ssh(path, 'e-1', 'systemctl is-active etcd')).toBe('active\n')
+    expect(await ssh(path, 'c-2', 'systemctl is-active quorate-etcd-checks')).toBe('active\n')
     const flags = await ssh(path, 'c-2', 'grep -o -- --etcd-servers=.* /etc/kubernetes/manifests/kube-apiserver.yaml')
     expect(flags.trim()).toBe('--etcd-servers=https://10.99.0.15:2379,https://10.99.0.16:2379,https://10.99.0.17:2379')
   })
@@ -79,6 +80,7 @@ ask alarm "{\\"action\\":\\"ACTIVATE\\",\\"memberID\\":\\"$id\\",\\"alarm\\":\\"
     await killedAt(['up', stacked], started('etcd/initialise'))
     expect(await moveTo(stacked)).toEqual(['c-1', 'c-2', 'c-3'])
     for (const { name: plane } of planes([])) expect(await leftOn(plane)).toMatch(/etcd\.yaml.*member.*^active/ms)
+    expect(await ssh(stacked, 'c-2', 'systemctl is-active quorate-etcd-checks || true')).toBe('inactive\n')
     await kubectl(stacked, 'get', 'configmap', 'kept')
   })
 

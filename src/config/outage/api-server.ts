@@ -49,7 +49,7 @@ export const withoutStoreMs = (timing: Timing): Span => {
 }
 
 /** Time that nft takes under CPU contention. */
-const nftStartMs = 150
+export const nftStartMs = 150
 
 /** Only quorate's own nginx has health checks. */
 export const lacksChecks = (cluster: Cluster): boolean => proxyIn(cluster) === 'nginx' && cluster.observed !== undefined
