@@ -17,7 +17,7 @@ import { startSamplers } from '../src/probes/samplers/start.js'
 import { type Clients, startClients } from '../src/probes/start-clients.js'
 import { tell } from './support/drills.js'
 import { columns, median } from './support/figures.js'
-import { type Settings, withSettings } from './support/guide.js'
+import { type Settings, settleGuide, withSettings } from './support/guide.js'
 import { deadNodesOf } from './support/needless.js'
 import { withScratch } from './support/scratch.js'
 
@@ -86,13 +86,14 @@ const awaitOutage = async (clients: Clients, fromMs: number): Promise<Outage | u
   }
 }
 
-const measureSettings = (file: string): Promise<Measured> =>
+const measureSettings = (file: string, settings: Settings): Promise<Measured> =>
   withReader(file, { emit: tell, signal: new AbortController().signal }, async (session, { lab }) => {
     const access = await measuredCluster(session, lab)
     const looking = await observing(session)
     const { cluster, fleet } = access
     const clients = await startClients(access, { rates })
     const once = async (spec: FaultSpec, attemptsLeft = 2): Promise<Outage> => {
+      if (settings === 'guide') await settleGuide(cluster, fleet)
       const scope = { cluster, fleet, ...(lab ? { lab } : {}), id: spec.id, undoAfterMs: 90_000 }
       const fault = await openFault(spec, await victimsOf(access, spec), scope)
       await fault.prepare()
@@ -143,7 +144,7 @@ raisePriority()
 await withScratch('drill', async (scratch) => {
   const settings = given.settings.split(',') as Settings[]
   const measured: Measured[] = []
-  for (const one of settings) measured.push(await withSettings(scratch, one, measureSettings))
+  for (const one of settings) measured.push(await withSettings(scratch, one, (file) => measureSettings(file, one)))
   const outages = faults.map(({ title }, i) => ({ title, each: measured.map(({ runs }) => summaryOf(runs[i] ?? [])) }))
   const profiles = settings.includes('guide') ? settings.filter((one) => one !== 'guide') : []
   const heads = [

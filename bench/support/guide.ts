@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { initText } from '../../src/config/init.js'
 import { loadClusterFile } from '../../src/config/load.js'
-import { balancers, controlPlanes, type TimingName } from '../../src/model/cluster.js'
+import type { Fleet } from '../../src/machine/fleet.js'
+import { balancers, type Cluster, controlPlanes, type TimingName } from '../../src/model/cluster.js'
 import { packageFile } from '../../src/package.js'
 import { apiServerPort } from '../../src/render/endpoint.js'
 import { measure } from './command.js'
@@ -66,6 +67,19 @@ ${write('/etc/haproxy/haproxy.cfg', haproxy)}${write('/etc/keepalived/keepalived
     )
   }
   for (const { name } of controlPlanes(cluster)) await on(file, name, 'systemctl disable --now quorate-api-gate.service')
+}
+
+/**
+ * After a fault, the guides' first balancer takes the address back, and haproxy gives a server that has returned its share only within a minute.
+ * The next fault would miss the holder, or meet an idle server. A new haproxy uses all servers alike.
+ */
+export const settleGuide = async (cluster: Cluster, fleet: Fleet): Promise<void> => {
+  const [first, ...others] = balancers(cluster).map(({ name }) => fleet.machine(name))
+  if (!first) throw new Error('the cluster has no balancer')
+  await Promise.all([first, ...others].map((machine) => machine.sh('systemctl reset-failed haproxy; systemctl restart haproxy')))
+  const holds = `ip -o address | grep -qF ' ${cluster.endpoint.address}/'`
+  await first.sh(`until ${holds}; do sleep 0.1; done`, { timeoutMs: 30_000 })
+  for (const machine of others) await machine.sh(`while ${holds}; do sleep 0.1; done`, { timeoutMs: 30_000 })
 }
 
 /** A timing profile; `guide`: the defaults of kubeadm behind the balancers of common guides; `eager`: `fast` with a grace period of 7 s. */
