@@ -44,8 +44,8 @@ const faults = given.faults.split(',').map((id) => {
 
 const rates = { newHz: 20, writeHz: 0, keptHz: 0, http2Hz: 0, directHz: 0, watchHz: 0, readHz: 0, workHz: 0 }
 const resolutionMs = 1000 / rates.newHz
-/** A request that hangs fails after two seconds. The third shows that none has failed. */
-const calmMs = 3000
+/** A request that hangs fails after two seconds. Two more show that none has failed. */
+const calmMs = 4000
 const longestHoldMs = 15_000
 
 interface Outage {
@@ -71,8 +71,9 @@ const victimsOf = async (access: MeasuredCluster, { victim }: FaultSpec) => {
   return machines
 }
 
-/** From the first to the last failed request since `fromMs`. Undefined if the load client has stalled. */
+/** From the first to the last failed request since `fromMs`. Call it when the fault is active. Undefined if the load client has stalled. */
 const awaitOutage = async (clients: Clients, fromMs: number): Promise<Outage | undefined> => {
+  const activeMs = monotonicMs()
   for (;;) {
     await pause(250)
     const nowMs = monotonicMs()
@@ -80,9 +81,9 @@ const awaitOutage = async (clients: Clients, fromMs: number): Promise<Outage | u
     if (samples.filter((one) => one.void).length > 0.2 * samples.length) return undefined
     const windows = windowsOf(samples.sort((a, b) => a.atMs - b.atMs))
     const [first, last] = [windows[0], windows.at(-1)]
-    const endMs = last ? (last.toMs ?? nowMs) : fromMs
+    const endMs = last ? (last.toMs ?? nowMs) : activeMs
     const isLasting = nowMs < endMs + calmMs
-    if (!isLasting || nowMs > fromMs + longestHoldMs + calmMs) return { ms: first ? endMs - first.fromMs : 0, isLasting }
+    if (!isLasting || nowMs > activeMs + longestHoldMs + calmMs) return { ms: first ? endMs - first.fromMs : 0, isLasting }
   }
 }
 
@@ -100,7 +101,8 @@ const measureSettings = (file: string, settings: Settings): Promise<Measured> =>
       await clients.setRates(rates)
       await pause(500 + 1000 * Math.random())
       const { atMs } = await fault.inject()
-      const [effect, outage] = await Promise.all([fault.awaitEffect(20_000), awaitOutage(clients, atMs - resolutionMs)])
+      const effect = await fault.awaitEffect(20_000)
+      const outage = await awaitOutage(clients, atMs - resolutionMs)
       await clients.setRates({ ...rates, newHz: 1 })
       await fault.undo()
       for (const { proven, says } of [effect, await fault.awaitUndone(120_000)]) if (!proven) throw new Error(`${spec.id}: ${says}`)
