@@ -9,8 +9,8 @@ const text = (x, y, words, more = '') => `<text x="${x}" y="${y}"${more}>${words
 const rect = (x, y, w, h, fill) => `<rect x="${x}" y="${y}" width="${w}" height="${h}" fill="${fill}"/>`
 
 const bar = ({ ms, isLasting }, y, colour) => {
-  const end = Math.max(left + 2, xOf(isLasting ? mostMs : ms))
-  const words = isLasting ? 'until repaired' : ms === 0 ? 'none' : `${(ms / 1000).toFixed(2)} s`
+  const end = Math.max(left + 2, xOf(ms))
+  const words = isLasting ? `over ${Math.floor(ms / 1000)} s` : ms === 0 ? 'none' : `${(ms / 1000).toFixed(2)} s`
   return rect(left, y, end - left, barHeight - 1, colour) + text(end + 5, y + barHeight - 2, words, ' font-size="10"')
 }
 
