@@ -20,7 +20,7 @@ export const outagePicture = ({ settings, outages }) => {
   const parts = [
     rect(0, 0, whole, bottom + 24, '#fff'),
     text(12, 22, 'Outage of new connections to the API: median, on a logarithmic scale', ' font-weight="bold"'),
-    ...settings.map((one, i) => rect(12 + 150 * i, 35, 10, 10, colours[one]) + text(27 + 150 * i, 45, names[one])),
+    ...settings.map((one, i) => rect(12 + 240 * i, 35, 10, 10, colours[one]) + text(27 + 240 * i, 45, names[one])),
     ...[100, 1000, 10_000].map(
       (ms) => rect(xOf(ms), top - 4, 1, bottom - top, '#d0d7de') + text(xOf(ms), bottom + 12, `${ms / 1000} s`, ' text-anchor="middle"'),
     ),
