@@ -18,6 +18,7 @@ export const outagePicture = ({ settings, outages }) => {
   const groupHeight = settings.length * barHeight + groupGap
   const [whole, bottom] = [left + width + 90, top + outages.length * groupHeight]
   const parts = [
+    '<title>Outage of each single fault</title>',
     rect(0, 0, whole, bottom + 24, '#fff'),
     text(12, 22, 'Outage of new connections to the API: median, on a logarithmic scale', ' font-weight="bold"'),
     ...settings.map((one, i) => rect(12 + 240 * i, 35, 10, 10, colours[one]) + text(27 + 240 * i, 45, names[one])),
