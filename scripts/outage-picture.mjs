@@ -9,8 +9,8 @@ const text = (x, y, words, more = '') => `<text x="${x}" y="${y}"${more}>${words
 const rect = (x, y, w, h, fill) => `<rect x="${x}" y="${y}" width="${w}" height="${h}" fill="${fill}"/>`
 
 const bar = ({ ms, isLasting }, y, colour) => {
-  const end = Math.max(left + 2, xOf(isLasting ? mostMs : ms))
-  const words = isLasting ? 'until repaired' : ms === 0 ? 'none' : `${(ms / 1000).toFixed(2)} s`
+  const end = Math.max(left + 2, xOf(ms))
+  const words = isLasting ? `over ${Math.floor(ms / 1000)} s` : ms === 0 ? 'none' : `${(ms / 1000).toFixed(2)} s`
   return rect(left, y, end - left, barHeight - 1, colour) + text(end + 5, y + barHeight - 2, words, ' font-size="10"')
 }
 
@@ -18,9 +18,10 @@ export const outagePicture = ({ settings, outages }) => {
   const groupHeight = settings.length * barHeight + groupGap
   const [whole, bottom] = [left + width + 90, top + outages.length * groupHeight]
   const parts = [
+    '<title>Outage of each single fault</title>',
     rect(0, 0, whole, bottom + 24, '#fff'),
     text(12, 22, 'Outage of new connections to the API: median, on a logarithmic scale', ' font-weight="bold"'),
-    ...settings.map((one, i) => rect(12 + 150 * i, 35, 10, 10, colours[one]) + text(27 + 150 * i, 45, names[one])),
+    ...settings.map((one, i) => rect(12 + 240 * i, 35, 10, 10, colours[one]) + text(27 + 240 * i, 45, names[one])),
     ...[100, 1000, 10_000].map(
       (ms) => rect(xOf(ms), top - 4, 1, bottom - top, '#d0d7de') + text(xOf(ms), bottom + 12, `${ms / 1000} s`, ' text-anchor="middle"'),
     ),
