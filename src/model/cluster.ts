@@ -185,6 +185,12 @@ export const topologyOf = (cluster: Cluster): Topology => {
   return etcdMachines(cluster).every((m) => m.roles.includes('control-plane')) ? 'stacked' : 'external-etcd'
 }
 
+/** The members that the API servers use. While etcd moves between the control planes and separate machines, there are others. */
+export const usedMembers = (cluster: Cluster): MachineSpec[] => {
+  const usesPods = topologyOf(cluster) === 'stacked'
+  return etcdMachines(cluster).filter((member) => hasEtcdPod(member) === usesPods)
+}
+
 /** All addresses that lead to the API. The first one is the endpoint, which the cluster itself uses. */
 export const entriesOf = ({ endpoint: { address, port, also = [] }, virtualRouterId }: Cluster): [RoutedEntry, ...RoutedEntry[]] => [
   { address, port, virtualRouterId },

@@ -11,10 +11,10 @@ import {
   controlPlanes,
   endpointNames,
   entryAddresses,
-  etcdMachines,
   hasEtcdPod,
   type MachineSpec,
   topologyOf,
+  usedMembers,
   workers,
 } from '../model/cluster.js'
 import { type ManagedFile, pkiDir, signingCaPath } from '../model/managed-file.js'
@@ -59,11 +59,8 @@ export const taintsOf = (cluster: Cluster, machine: MachineSpec): { key: string;
  * The members of an API server that does not use the one on its own machine. Sorted, because another order of the lines in the file must not
  * restart the API servers.
  */
-const etcdEndpoints = (cluster: Cluster): string[] => {
-  const usesPods = topologyOf(cluster) === 'stacked'
-  const own = etcdMachines(cluster).filter((one) => hasEtcdPod(one) === usesPods)
-  return (cluster.etcd.external?.endpoints ?? own.map(etcdClientUrl)).toSorted()
-}
+const etcdEndpoints = (cluster: Cluster): string[] =>
+  (cluster.etcd.external?.endpoints ?? usedMembers(cluster).map(etcdClientUrl)).toSorted()
 
 const etcdSection = (cluster: Cluster, machine: MachineSpec, timing: Timing, options: RenderOptions): object => {
   const extraEnvs = environmentList(goEnvironment(options))

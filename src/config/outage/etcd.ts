@@ -1,4 +1,4 @@
-import { type Cluster, etcdMachines, hasEtcdPod, topologyOf } from '../../model/cluster.js'
+import { type Cluster, topologyOf, usedMembers } from '../../model/cluster.js'
 import { inTurn, type Span, span } from '../../model/span.js'
 import type { Timing } from '../../model/timing.js'
 import { nftStartMs } from './api-server.js'
@@ -24,10 +24,7 @@ export const etcdClientMs = (): Span => span(0, 40_000, 'keep-alive of 30 + 10 s
 
 /** Whether each control plane checks the separate members that its API server uses (render/etcd-checks.ts). */
 export const hasEtcdChecks = (cluster: Cluster): boolean =>
-  !cluster.observed &&
-  !cluster.hosted &&
-  topologyOf(cluster) === 'external-etcd' &&
-  etcdMachines(cluster).filter((member) => !hasEtcdPod(member)).length >= 3
+  !cluster.observed && !cluster.hosted && topologyOf(cluster) === 'external-etcd' && usedMembers(cluster).length >= 3
 
 /** From another machine, a member that is stuck looks like one that is slow. So it gets more time than from the API health gate. */
 export const etcdMemberPatienceMs = ({ etcd }: Timing): number => 2 * etcd.silentMs
