@@ -52,7 +52,8 @@ export const partJobs = async ({ session, knowledge, signal, isDoubted, learned 
   const loggedIn = logIn(session)
   const rare = new Slots(rareAtOnce)
   const look = async (part: WatchedPart, isFirst: boolean): Promise<Sight> => {
-    const isRare = intervalsMs[part] > minuteMs
+    // After a failure, the state of the machines must not wait behind other looks.
+    const isRare = intervalsMs[part] > minuteMs && part !== 'machines'
     if (isRare || part === 'machines' || part === 'balancers') await loggedIn
     return isRare ? rare.use(() => lookAt(part, patient), signal) : lookAt(part, isFirst ? patient : quick)
   }
