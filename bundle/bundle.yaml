@@ -76,7 +76,7 @@ modules:
   programs:
   - { tool: go.universe.tf/metallb/controller, as: metallb-controller, output: controller, version: 0.15.2 }
   - { tool: go.universe.tf/metallb/speaker, as: metallb-speaker, output: speaker, version: 0.15.2 }
-# No release is listed for the following modules, so they are compiled for each source.
+# No release is listed for these two, so they are compiled for each source.
 - name: etcd-3.5
   module: etcd-3.5
   only: etcd-3.5
@@ -112,15 +112,24 @@ modules:
 # The same programs from the releases of their projects. {arch} is amd64 or arm64. bundle/releases.sum contains the digest of every file and image.
 # `unpack` is the path of a program in an archive or in the layers of an image, with its name as {program}. QUORATE_RELEASES_URL=http://mirror/path
 # replaces https://, for example: http://mirror/path/dl.k8s.io/v1.36.3/...
+# The images of the programs in `baseOf` are built on the layers of this release, if these have all files of their `debian`. `base` is the path
+# of those layers in an archive.
 releases:
 - name: kubernetes
   url: https://dl.k8s.io/v{version}/kubernetes-server-linux-{arch}.tar.gz
   unpack: kubernetes/server/bin/{program}
+  base: kubernetes/server/bin/kube-proxy.tar
+  baseOf: [kube-proxy, kube-network-policies]
   programs: [kube-apiserver, kube-controller-manager, kube-scheduler, kube-proxy, kubelet, kubeadm, kubectl]
 - name: agnhost
   image: registry.k8s.io/e2e-test-images/agnhost:{agnhost}
   unpack: agnhost
+  baseOf: [local-path-provisioner]
   programs: [agnhost]
+- name: pause
+  image: registry.k8s.io/pause:3.10.2
+  unpack: pause
+  programs: [pause]
 - name: containerd
   url: https://github.com/containerd/containerd/releases/download/v2.4.2/containerd-static-2.4.2-linux-{arch}.tar.gz
   unpack: bin/{program}
@@ -150,6 +159,21 @@ releases:
   image: quay.io/metallb/speaker:v0.15.2
   unpack: speaker
   programs: [metallb-speaker]
+- name: metrics-server
+  only: metrics-server
+  image: registry.k8s.io/metrics-server/metrics-server:v0.8.1
+  unpack: metrics-server
+  programs: [metrics-server]
+- name: local-path
+  only: local-path
+  image: registry-1.docker.io/rancher/local-path-provisioner:v0.0.37
+  unpack: usr/bin/local-path-provisioner
+  programs: [local-path-provisioner]
+- name: network-policies
+  only: network-policies
+  image: registry.k8s.io/networking/kube-network-policies:v0.8.0
+  unpack: bin/netpol
+  programs: [kube-network-policies]
 
 # Paths of the programs on a machine, in the layer over the root file system.
 install:
@@ -167,7 +191,7 @@ images:
 - { reference: "registry.k8s.io/etcd:3.5.36-0", program: etcd, path: /usr/local/bin/etcd, also: [etcdctl, etcdutl], only: etcd-3.5 }
 - { reference: "registry.k8s.io/etcd:3.7.4-0", program: etcd, path: /usr/local/bin/etcd, also: [etcdctl, etcdutl], only: etcd-3.7 }
 - { reference: "registry.k8s.io/coredns/coredns:v1.14.7", program: coredns, path: /coredns, entrypoint: [/coredns] }
-# The program is in src/bundle/pause.ts and has no version. With the official name, containerd can pull a replacement if the image is deleted.
+# If the programs are compiled, this one is in src/bundle/pause.ts. With the official name, containerd can pull a replacement if the image is deleted.
 - { reference: "registry.k8s.io/pause:3.10.2", program: pause, path: /pause, entrypoint: [/pause], user: "65535:65535" }
 - { reference: "registry.k8s.io/e2e-test-images/agnhost:{agnhost}", program: agnhost, path: /agnhost, entrypoint: [/agnhost] }
 - { reference: "quay.io/metallb/controller:v0.15.2", program: metallb-controller, path: /controller, entrypoint: [/controller], only: metallb }

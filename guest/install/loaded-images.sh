@@ -1,5 +1,5 @@
 #!/bin/sh
-# Imports and deletes the images of `quorate image load`, then lists all images. Continues import-images.sh, which defines `images`.
+# Imports and deletes the images of `quorate image load`, then lists all images and the processor type. Continues import-images.sh, which defines `images`.
 #   archive, loaded   path of an archive and the name of its image, or nothing
 #   platform          the only one that the archive contains, although its index may list others
 #   remove            names of images, separated by spaces
@@ -25,3 +25,4 @@ for name in $remove; do
 done
 
 images ls
+echo "processor $(uname -m)"

@@ -9,7 +9,18 @@ const operatorsFile = 'test/years/second-operator.test.ts'
 const tools = [
   ...['chromium', 'zsh', 'fish', 'python3', 'git', 'curl', 'openssl', 'perl', 'procps', 'bsdutils', 'iproute2', 'nftables', 'systemd'],
   ...['openssh-client', 'openssh-server', 'haproxy', 'skopeo', 'podman', 'docker-registry', 'tinyproxy-bin', 'apache2-utils', 'age'],
-  ...['nginx', 'libnginx-mod-stream', 'prometheus', 'prometheus-alertmanager', 'patch', 'python3-jsonschema'],
+  ...[
+    'nginx',
+    'libnginx-mod-stream',
+    'prometheus',
+    'prometheus-alertmanager',
+    'patch',
+    'python3-jsonschema',
+    'libarchive-tools',
+    'dnf',
+    'createrepo-c',
+    'rpm',
+  ],
 ]
 
 const of =

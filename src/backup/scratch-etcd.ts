@@ -1,15 +1,14 @@
-import { spawn } from 'node:child_process'
-import { mkdtemp, rm, stat } from 'node:fs/promises'
+import { rm, stat } from 'node:fs/promises'
 import { createConnection } from 'node:net'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { resolve } from 'node:path'
 import { besideOf } from '../base/atomic-file.js'
 import { reasonOf } from '../base/reason.js'
 import { until } from '../base/until.js'
 import { EtcdClient } from '../client/etcd.js'
 import type { Dial } from '../client/transport.js'
 import { storeDeadlineMs } from '../etcd/whole-store.js'
-import { lastLine, runProcess } from '../machine/process.js'
+import { lastLine } from '../machine/process.js'
+import type { WithWorkplace, Workplace } from '../machine/workplace.js'
 import { problemError } from '../model/problem.js'
 
 /** A snapshot on this computer, and what is needed to read it. */
@@ -17,34 +16,34 @@ export interface LocalSnapshot {
   /** For messages. */
   name: string
   path: string
-  /** The folder with etcd and etcdutl. */
-  programs: string
+  /** Has etcd and etcdutl. */
+  withWorkplace: WithWorkplace
   signal?: AbortSignal | undefined
 }
-
-/** Runs a program until the standard input ends, so that it does not outlive a quorate that was killed. */
-const tied = 'exec 3<&0; (read -r _ <&3; kill -KILL $$) > /dev/null 2>&1 & exec "$@"'
 
 const dialPath =
   (path: string): Dial =>
   () =>
-    new Promise((resolve, reject) => {
-      const socket = createConnection(path, () => resolve(socket)).once('error', reject)
+    new Promise((done, reject) => {
+      const socket = createConnection(path, () => done(socket)).once('error', reject)
     })
 
 /**
- * Runs `work` with an etcd on this computer that has a copy of the snapshot. It listens only on a socket that other users cannot open, because
+ * Runs `work` with an etcd that has a copy of the snapshot. It listens only on a socket that other users cannot open, because
  * the data contains all Secrets. The calls of the client have time for the whole store. Throws snapshot-unreadable and disk-full.
  */
-export const withScratchEtcd = async <T>(
-  { name, path, programs, signal }: LocalSnapshot,
+export const withScratchEtcd = <T>(snapshot: LocalSnapshot, work: (client: EtcdClient) => Promise<T>): Promise<T> =>
+  snapshot.withWorkplace((place) => withEtcdIn(place, snapshot, work))
+
+const withEtcdIn = async <T>(
+  place: Workplace,
+  { name, path, signal }: LocalSnapshot,
   work: (client: EtcdClient) => Promise<T>,
 ): Promise<T> => {
   const { size } = await stat(path)
   const deadlineMs = storeDeadlineMs(size)
-  const dataDir = besideOf(path)
-  // The path of a socket has at most 107 characters, so it is not beside the data.
-  const sockets = await mkdtemp(join(tmpdir(), 'quorate-etcd-'))
+  const there = await place.bring(resolve(path))
+  const dataDir = besideOf(there)
   // For etcd, `host:port` is the name of the socket.
   const [clientUrl, peerUrl] = ['unix://localhost:1', 'unix://localhost:2']
   const member = [
@@ -67,27 +66,24 @@ export const withScratchEtcd = async <T>(
     throw problemError('snapshot-unreadable', { name, reason })
   }
   try {
-    await runProcess([join(programs, 'etcdutl'), 'snapshot', 'restore', path, ...member], {
+    await place.run('etcdutl', ['snapshot', 'restore', there, ...member], {
       timeoutMs: deadlineMs,
       ...(signal ? { signal } : {}),
     })
-    // Variables such as ETCD_NAME would conflict with the flags.
-    const env = { PATH: process.env.PATH }
-    const etcd = spawn('sh', ['-c', tied, 'sh', join(programs, 'etcd'), ...member, ...flags], {
-      cwd: sockets,
-      env,
-      stdio: ['pipe', 'ignore', 'pipe'],
-    })
+    const dial = dialPath(await place.socket('localhost:1'))
+    const etcd = await place.start('etcd', [...member, ...flags])
+    etcd.stdout.resume()
+    etcd.stdin.on('error', () => undefined)
     let said = ''
     let hasEnded = false
     etcd.stderr.on('data', (chunk: Buffer) => {
       said = (said + chunk.toString('utf8')).slice(-4000)
     })
-    const ended = new Promise((resolve) => etcd.once('close', resolve).once('error', resolve)).then(() => {
+    const ended = new Promise((done) => etcd.once('close', done).once('error', done)).then(() => {
       hasEnded = true
     })
-    const client = new EtcdClient({ host: 'localhost', port: 1, dial: dialPath(join(sockets, 'localhost:1')), deadlineMs })
-    const stop = (): void => void etcd.kill('SIGKILL')
+    const client = new EtcdClient({ host: 'localhost', port: 1, dial, deadlineMs })
+    const stop = (): void => void etcd.stdin.end()
     signal?.addEventListener('abort', stop)
     try {
       await until(
@@ -108,6 +104,7 @@ export const withScratchEtcd = async <T>(
       await ended
     }
   } finally {
-    await Promise.all([dataDir, sockets].map((folder) => rm(folder, { recursive: true, force: true })))
+    // On a host, it goes with the workplace.
+    if (there === resolve(path)) await rm(dataDir, { recursive: true, force: true })
   }
 }

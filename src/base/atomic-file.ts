@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
-import { existsSync } from 'node:fs'
 import { type FileHandle, link, open, readdir, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import { isRunning } from './is-running.js'
 
 /*
  * Atomic file writes: after a killed process or a power failure, a reader finds either the complete file or none. A new file is written
@@ -25,7 +25,7 @@ export const removeAbandoned = async (path: string): Promise<void> => {
   const start = `${basename(path)}.new-`
   for (const name of await readdir(folder).catch(() => [])) {
     const pid = name.startsWith(start) ? Number.parseInt(name.slice(start.length), 10) : 0
-    if (pid > 0 && !existsSync(`/proc/${pid}`)) await rm(join(folder, name), { recursive: true, force: true })
+    if (pid > 0 && !isRunning(pid)) await rm(join(folder, name), { recursive: true, force: true })
   }
 }
 

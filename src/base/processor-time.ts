@@ -1,4 +1,5 @@
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 
 /** The kernel reports times in hundredths of a second on all supported processors (USER_HZ, proc(5)). */
 const tickMs = 10
@@ -34,11 +35,17 @@ export const parseProcessorTimes = (stat: string, processors: readonly number[])
   return times
 }
 
-/** The times of the processors on which this process may run. */
-export const processorTimes = (): ProcessorTimes => parseProcessorTimes(readFileSync('/proc/stat', 'utf8'), allowedProcessors())
+const hasProc = (): boolean => existsSync('/proc/stat')
 
-/** The processor time that a process has used so far, with all its threads. */
+/** The times of the processors on which this process may run. Without /proc, and so without a lab, their work is not known. */
+export const processorTimes = (): ProcessorTimes =>
+  hasProc()
+    ? parseProcessorTimes(readFileSync('/proc/stat', 'utf8'), allowedProcessors())
+    : { totalMs: performance.now() * availableParallelism(), busyMs: 0 }
+
+/** The processor time that a process has used so far, with all its threads. Without /proc, that of another process counts as 0. */
 export const processTimeMs = (pid: number): number => {
+  if (!hasProc()) return pid === process.pid ? (process.cpuUsage().user + process.cpuUsage().system) / 1000 : 0
   // The name in brackets can contain spaces. utime and stime are the 12th and 13th fields after it.
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')

@@ -7,7 +7,7 @@ import { readTar } from './tar-read.js'
 export interface ArchiveIndex {
   format: 'quorate-bundle/1'
   kubernetesVersion: string
-  /** In the spelling of process.arch. */
+  /** In the spelling of process.arch: the type of the parts for labs, and of bundles that name none. */
   arch: string
   /** Files in the cache that describe finished bundles: name and content. */
   ready: Record<string, string>

@@ -1,13 +1,15 @@
 import { rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import { runsHere } from '../base/processor.js'
+import { problemError } from '../model/problem.js'
+import { readBase } from './base-layers.js'
 import type { ReadyBundle } from './bundle.js'
 import { unpackDebian } from './debian-packages.js'
 import { keyOf } from './digest.js'
 import { withImageStore } from './image-store.js'
-import { makeImage, programsOfImage, readImage } from './images.js'
+import { type Content, contentOnBase, contentWithDebian, makeImage, programsOfImage, readImage } from './images.js'
 import { makeLayer, programVersions, snapshotPath } from './layer.js'
 import { readLinkage } from './linkage.js'
-import { pauseLabel } from './pause.js'
 import type { ImagePin } from './pins.js'
 import type { Programs, ProgramsWork } from './programs.js'
 import { type Amount, shownStep } from './progress.js'
@@ -27,12 +29,11 @@ const imagePackages = ['nftables', 'conntrack', 'netbase']
  */
 export const assemble = async (
   { kubernetesVersion, optional = [], kubernetesDigest }: Wanted,
-  { source, labels }: Programs,
+  { source, labels: programs }: Programs,
   work: ProgramsWork,
   { forLab = true, former }: { forLab?: boolean; former?: Pick<ReadyBundle, 'rootfs' | 'images'> | undefined } = {},
 ): Promise<ReadyBundle> => {
   const { cache, dir, pins, emit, options } = work
-  const programs = new Map([...labels, ['pause', pauseLabel]])
   const labelsOf = (names: Iterable<string>): string[] => [...new Set([...names].map((name) => labelOf(programs, name)))].sort()
   const pathOf = (name: string): string => join(cache.place(labelOf(programs, name)), name)
   const debian = former?.rootfs ? labelAbove(former.rootfs) : rootfsLabel(pins.debian)
@@ -62,9 +63,16 @@ export const assemble = async (
     if (same) return { label: labelAbove(same.archive), produce: async (): Promise<void> => {} }
     const linkage = linkages.get(pin.program)
     const needsDebian = pin.debian !== undefined || linkage?.loader !== undefined
-    const needs = [...labelsOf(programsOfImage(pin)), ...(needsDebian ? [debian] : [])]
+    const below = [...pins.releases, pins.unpinned?.release].find((one) => one?.baseOf?.includes(pin.program))?.programs.slice(0, 1) ?? []
+    const needs = [...labelsOf([...programsOfImage(pin), ...below]), ...(needsDebian ? [debian] : [])]
     return part(`image-${pin.program}`, pin, needs, async (out, signal) => {
-      if (!needsDebian || cache.find(debian)) return await makeImage(out, pin, pathOf, rootfs, linkage)
+      const make = (content: Content): Promise<void> => makeImage(out, pin, pins.processor, content)
+      const base = below[0] === undefined ? undefined : await readBase(dirname(pathOf(below[0])))
+      const onBase = base && contentOnBase(pin, pathOf, base, linkage)
+      if (onBase) return await make(onBase)
+      if (needsDebian && !runsHere(pins.processor))
+        throw problemError('image-needs-debian', { image: pin.reference, processor: pins.processor })
+      if (!needsDebian || cache.find(debian)) return await make(await contentWithDebian(pin, pathOf, rootfs, linkage))
       const unpacked = join(out, 'debian')
       const download = (amount: Amount): Promise<void> => {
         const { packages = imagePackages } = pin
@@ -80,7 +88,7 @@ export const assemble = async (
           signal,
         )
       else await unpackDebian(pins.debian.suite, ['libc6'], unpacked, { signal })
-      await makeImage(out, pin, pathOf, unpacked, linkage)
+      await make(await contentWithDebian(pin, pathOf, unpacked, linkage))
       await rm(unpacked, { recursive: true })
     })
   }
@@ -108,12 +116,15 @@ export const assemble = async (
 
   const versions = programVersions(pins)
   const installed = labelsOf(Object.values(pins.install).flat())
-  const layer = part('layer', [pins.install, versions], installed, (out, signal) => makeLayer(out, pins, pathOf, signal))
+  const layer = part('layer', [pins.install, versions, ...(forLab ? [] : ['for hosts'])], installed, (out, signal) =>
+    makeLayer(out, pins, pathOf, { forLab, signal }),
+  )
 
   const parts = [...images, ...(forLab ? [store] : []), layer]
   await together(options.signal, (signal) => [cache.waitFor(inputs, signal), ...parts.map(({ produce }) => produce(signal))])
   return {
     kubernetesVersion,
+    processor: pins.processor,
     versions,
     source,
     optional,
@@ -122,7 +133,7 @@ export const assemble = async (
     layer: join(cache.place(layer.label), 'root'),
     binaries: Object.fromEntries([...programs.keys()].map((name) => [name, pathOf(name)])),
     images: await Promise.all(imageLabels.map((label) => readImage(cache.place(label)))),
-    emptyEtcdSnapshot: join(cache.place(layer.label), 'root', snapshotPath),
+    ...(forLab ? { emptyEtcdSnapshot: join(cache.place(layer.label), 'root', snapshotPath) } : {}),
     digest: await contentKey(pins, dir),
     objects: await digestsOfObjects(cache.root, [...inputs, ...parts.map(({ label }) => label)]),
   }

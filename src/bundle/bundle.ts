@@ -1,6 +1,8 @@
 /** Everything that the machines of a cluster are created from, on this computer's disk. Paths are absolute. */
 export interface Bundle {
   kubernetesVersion: string
+  /** The processor type of its programs. Earlier releases had only that of their computer, and did not record it. */
+  processor?: string
   /** Version of each program, for example {"kubelet": "v1.36.3"}. */
   versions: Record<string, string>
   /** Debian root file system. Absent in a bundle that was built only for existing hosts. */
@@ -12,8 +14,8 @@ export interface Bundle {
   images: { reference: string; archive: string; digest: string }[]
   /** A /var/lib/containerd with all images unpacked. Absent with `rootfs`. */
   containerd?: string
-  /** Snapshot of an empty etcd store. The layer contains a copy. */
-  emptyEtcdSnapshot: string
+  /** Snapshot of an empty etcd store, in the layer. Without it, each member makes its own. */
+  emptyEtcdSnapshot?: string
   /** Identifies the content, in the stamp of a machine that has it. */
   digest: string
   /** Digest of the programs of a version of Kubernetes that is not pinned. See unpinned.ts. */

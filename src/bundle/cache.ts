@@ -3,6 +3,7 @@ import { chmod, mkdir, mkdtemp, readdir, readFile, rename, rm, stat, writeFile }
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { syncPath } from '../base/atomic-file.js'
+import { isLinux } from '../base/processor.js'
 import { until } from '../base/until.js'
 import { runProcess } from '../machine/process.js'
 import { type ProcessLock, tryProcessLock } from '../machine/process-lock.js'
@@ -151,13 +152,16 @@ const ownerOf = async (root: string, label: string): Promise<string> => {
   }
 }
 
-/** Syncs a flat folder of large files file by file, and a tree of many small files with its whole file system, which is faster. */
+/** Only the trees of labs have more. */
+const mostSyncedSingly = 200
+
+/** Syncs a few large files one by one, and a tree of many small files with its whole file system, which is faster. */
 export const syncTree = async (dir: string): Promise<void> => {
-  const entries = await readdir(dir, { withFileTypes: true })
-  if (entries.some((e) => e.isDirectory())) {
+  const entries = await readdir(dir, { withFileTypes: true, recursive: true })
+  if (entries.length > mostSyncedSingly && isLinux()) {
     await runProcess(['sync', '-f', dir], { timeoutMs: 300_000 })
     return
   }
-  for (const entry of entries) if (entry.isFile()) await syncPath(join(dir, entry.name))
+  for (const entry of entries) if (entry.isFile() || entry.isDirectory()) await syncPath(join(entry.parentPath, entry.name))
   await syncPath(dir)
 }

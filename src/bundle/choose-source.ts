@@ -1,16 +1,18 @@
+import { runsHere } from '../base/processor.js'
 import type { Emit } from '../model/event.js'
+import { problemError } from '../model/problem.js'
 import type { Source } from './bundle.js'
 import { canCompile, goVersion } from './go-build.js'
 import { withAnswer } from './http.js'
-import type { ReleasePin } from './pins.js'
-import { filled, mirrored } from './release-url.js'
+import type { Pins, ReleasePin } from './pins.js'
+import { mirrored } from './release-url.js'
 
 /** Whether the server of the official releases responds within 2 s. */
 const canDownload = async (releases: readonly ReleasePin[], signal: AbortSignal | undefined): Promise<boolean> => {
   const url = releases.find((pin) => pin.url)?.url
   if (url === undefined) return false
   const options = { method: 'HEAD', patience: { stallMs: 2000, attempts: 1, pauseMs: 0 }, ...(signal ? { signal } : {}) } as const
-  return withAnswer(mirrored(filled(url, '')), options, async (answer) => answer.ok).catch(() => {
+  return withAnswer(mirrored(url), options, async (answer) => answer.ok).catch(() => {
     signal?.throwIfAborted()
     return false
   })
@@ -18,15 +20,19 @@ const canDownload = async (releases: readonly ReleasePin[], signal: AbortSignal 
 
 /**
  * Sources of the programs, the best one first. `auto` prefers the official releases, because compiling takes minutes. Without Go, they are
- * tried even if their server does not respond in time. Throws go-missing, go-too-old.
+ * tried even if their server does not respond in time. Throws go-missing, go-too-old, invalid-usage.
  */
 export const chooseSources = async (
   wanted: Source | 'auto',
-  releases: readonly ReleasePin[],
+  { releases, processor }: Pick<Pins, 'releases' | 'processor'>,
   emit: Emit,
   signal?: AbortSignal,
 ): Promise<[Source, ...Source[]]> => {
-  if (wanted === 'releases') return ['releases']
+  if (wanted === 'modules' && !runsHere(processor)) {
+    const what = `only Linux on ${processor} can compile runc for ${processor}`
+    throw problemError('invalid-usage', { command: 'COMMAND --source modules', what, remedy: 'use --source releases' })
+  }
+  if (wanted === 'releases' || !runsHere(processor)) return ['releases']
   if (wanted === 'modules') {
     await goVersion()
     return ['modules']

@@ -1,7 +1,7 @@
 import { mkdir, open, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { digestOfFile } from '../base/file-digest.js'
 import { problemError } from '../model/problem.js'
-import { digestOfFile } from './digest.js'
 import { type HttpOptions, withAnswer, withRetries } from './http.js'
 import type { Answer } from './request.js'
 

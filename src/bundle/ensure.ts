@@ -5,9 +5,8 @@ import { assemble, labelAbove } from './assemble.js'
 import { type Bundle, isForLabs, type ReadyBundle, type Source } from './bundle.js'
 import { type Cache, openCache } from './cache.js'
 import { chooseSources } from './choose-source.js'
-import { ensureHostPackages } from './host-packages.js'
-import { makePause, pauseLabel } from './pause.js'
-import { pinsDir, readPins, select } from './pins.js'
+import { withPause } from './pause.js'
+import { pinsDir, pinsOf, readPins } from './pins.js'
 import { type Programs, type ProgramsWork, withPrograms } from './programs.js'
 import { contentKey, readReady, readyKey, readyWithSamePrograms, writeReady } from './ready.js'
 import { ensureRootfs } from './rootfs.js'
@@ -47,7 +46,7 @@ export const ensureBundle = async (options: BundleOptions): Promise<Bundle> => (
 export const prepareBundle = async (options: BundleOptions): Promise<{ bundle: ReadyBundle; made: number }> => {
   const dir = options.pinsDir ?? pinsDir
   const cache = options.cache ?? openCache()
-  const { kubernetesVersion, optional = [], forLab = true, emit } = options
+  const { kubernetesVersion, optional = [], processor, forLab = true, emit } = options
   const counted = counting(cache)
   // Another build usually works on several parts that this one needs.
   let isAnnounced = false
@@ -60,7 +59,7 @@ export const prepareBundle = async (options: BundleOptions): Promise<{ bundle: R
     emit,
     options: { waiting, ...(options.signal ? { signal: options.signal } : {}) },
   })
-  const wanted = { kubernetesVersion, optional, kubernetesDigest: unpinned?.digest }
+  const wanted = { kubernetesVersion, optional, processor, kubernetesDigest: unpinned?.digest }
   const key = await readyKey(wanted, dir)
   const known = await readReady(cache.root, key, sourcesOf(options.source))
   if (known && (!forLab || isForLabs(known))) {
@@ -68,25 +67,24 @@ export const prepareBundle = async (options: BundleOptions): Promise<{ bundle: R
     if (options.folder !== undefined || (unpinned && options.source === 'releases')) await writeReady(cache.root, key, known)
     return { bundle: known, made: counted.made() }
   }
-  const pins = select(await readPins(kubernetesVersion, dir), wanted)
+  const pins = await pinsOf(wanted, dir)
   // With its parts, neither Go nor a network is needed.
   const former = await formerOf(wanted, cache.root, dir, sourcesOf(options.source))
   // Checked first: if Go is missing, nothing is downloaded in vain.
-  const from = former ? programsOf(former) : await chooseSources(known?.source ?? options.source, pins.releases, emit, options.signal)
+  const from = former ? programsOf(former) : await chooseSources(known?.source ?? options.source, pins, emit, options.signal)
   await requireSpace(cache.root, options.neededBytes ?? coldBytes)
   await cache.sweep()
   try {
     const [bundle] = await together(options.signal, (signal) => {
       const work = { cache: counted, dir, pins, emit, options: { signal, waiting } }
-      const use = ({ source, labels }: Programs, own: ProgramsWork): Promise<ReadyBundle> =>
-        assemble(wanted, { source, labels: new Map([...labels, ...(unpinned?.labels ?? [])]) }, own, { forLab, former })
+      const use = async ({ source, labels }: Programs, own: ProgramsWork): Promise<ReadyBundle> =>
+        assemble(wanted, { source, labels: await withPause(new Map([...labels, ...(unpinned?.labels ?? [])]), own) }, own, {
+          forLab,
+          former,
+        })
       const assembled = Array.isArray(from) ? withPrograms(from, work, use) : use(from, work)
       const needsRootfs = forLab && !former?.rootfs
-      return [
-        assembled,
-        needsRootfs ? ensureRootfs(counted, pins.debian, emit, work.options) : Promise.resolve(),
-        ensurePause(work),
-      ] as const
+      return [assembled, needsRootfs ? ensureRootfs(counted, pins.debian, emit, work.options) : Promise.resolve()] as const
     })
     await writeReady(cache.root, key, bundle)
     return { bundle, made: counted.made() }
@@ -102,7 +100,7 @@ const unpinnedPrograms = async (
   work: Pick<ProgramsWork, 'cache' | 'emit' | 'options'>,
 ): Promise<{ labels: Programs['labels']; digest: string } | undefined> => {
   const { kubernetesVersion: version, folder } = options
-  const { unpinned } = isPinned(version) ? { unpinned: undefined } : await readPins(version, dir)
+  const { unpinned } = isPinned(version) ? { unpinned: undefined } : await readPins(version, dir, options.processor)
   if (!unpinned && folder !== undefined) throw problemError('version-is-pinned', { version })
   if (!unpinned) return undefined
   const { label, digest } = await ensureUnpinned(unpinned, options, work).catch((error: unknown) => {
@@ -113,9 +111,9 @@ const unpinnedPrograms = async (
 
 /** A finished bundle with the same programs. For a version that is not pinned, those of Kubernetes may differ, because they are replaced. */
 const formerOf = async (wanted: Wanted, root: string, dir: string, sources: readonly Source[]): Promise<ReadyBundle | undefined> => {
-  const { kubernetesVersion, kubernetesDigest } = wanted
-  const digest = await contentKey(select(await readPins(kubernetesVersion, dir), wanted), dir)
-  const same = await readyWithSamePrograms(root, { digest, kubernetesDigest }, sources)
+  const { kubernetesVersion, kubernetesDigest, processor } = wanted
+  const digest = await contentKey(await pinsOf(wanted, dir), dir)
+  const same = await readyWithSamePrograms(root, { digest, kubernetesDigest, processor }, sources)
   if (same || isPinned(kubernetesVersion)) return same
   return formerOf({ ...wanted, kubernetesVersion: versionOf(kubernetesVersion).base, kubernetesDigest: undefined }, root, dir, sources)
 }
@@ -124,11 +122,6 @@ const programsOf = ({ source, binaries }: ReadyBundle): Programs => ({
   source,
   labels: new Map(Object.entries(binaries).map(([name, path]) => [name, labelAbove(path)])),
 })
-
-const ensurePause = async ({ cache, emit, options }: ProgramsWork): Promise<void> => {
-  if (!cache.find(pauseLabel)) await ensureHostPackages(emit, 'pause')
-  await cache.produce(pauseLabel, (out) => makePause(out, options.signal), options)
-}
 
 /** A cache that counts the artefacts created in it. */
 const counting = (cache: Cache): Cache & { made(): number } => {

@@ -2,6 +2,7 @@ import { lstat, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { moveIntoPlace } from '../base/atomic-file.js'
+import { defaultProcessor, nodeArch } from '../base/processor.js'
 import type { Emit } from '../model/event.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { type ArchiveIndex, indexName } from './archive-index.js'
@@ -33,7 +34,7 @@ const indexOf = async (cache: Cache, bundles: readonly { key: string; bundle: Re
   return {
     format: 'quorate-bundle/1',
     kubernetesVersion: [...new Set(bundles.map((one) => one.bundle.kubernetesVersion))].join(' and '),
-    arch: process.arch,
+    arch: nodeArch(defaultProcessor()),
     ready,
     objects: Object.assign(forLabs, ...bundles.map((b) => b.bundle.objects)),
   }
@@ -71,7 +72,7 @@ export const exportBundle = async (
     const total = await sizeOf(cache, labels)
     const objects = labels.map((label) => `objects/${label}`)
     await shownStep(emit, 'bundle/export', 'archive', (amount) =>
-      runTar(['--sort=name', '-cf', part, '-C', head, indexName, '-C', cache.root, ...objects], total, amount, signal),
+      runTar(['-cf', part, '-C', head, indexName, '-C', cache.root, ...objects], total, amount, signal),
     )
     await moveIntoPlace(part, path)
     return { path, sizeBytes: (await stat(path)).size }

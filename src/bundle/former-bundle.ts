@@ -3,10 +3,9 @@ import { problemError } from '../model/problem.js'
 import { assemble } from './assemble.js'
 import type { ReadyBundle } from './bundle.js'
 import { chooseSources } from './choose-source.js'
-import { ensureHostPackages } from './host-packages.js'
 import { programVersions } from './layer.js'
-import { makePause, pauseLabel } from './pause.js'
-import { type Pins, readPins, select } from './pins.js'
+import { withPause } from './pause.js'
+import { type Pins, pinsOf } from './pins.js'
 import { type ProgramsWork, withPrograms } from './programs.js'
 import { contentKey, readReady, readyKey, writeReady } from './ready.js'
 import { ensureRootfs, rootfsLabel } from './rootfs.js'
@@ -28,7 +27,7 @@ const firstVersions: Readonly<Record<string, readonly string[]>> = {
 /** A ready file of an archive, with relative paths. */
 type Former = Pick<
   ReadyBundle,
-  'kubernetesVersion' | 'source' | 'binaries' | 'digest' | 'rootfs' | 'images' | 'optional' | 'kubernetesDigest'
+  'kubernetesVersion' | 'processor' | 'source' | 'binaries' | 'digest' | 'rootfs' | 'images' | 'optional' | 'kubernetesDigest'
 > &
   Partial<Pick<ReadyBundle, 'versions'>>
 
@@ -47,7 +46,7 @@ const getPrograms = async (names: readonly string[], { pins, ...work }: Programs
   if (names.length === 0) return new Map()
   const modules = pins.modules.filter(({ programs }) => programs.some(({ as }) => names.includes(as)))
   const releases = pins.releases.filter(({ programs }) => programs.some((name) => names.includes(name)))
-  const sources = await chooseSources('auto', releases, work.emit, work.options.signal)
+  const sources = await chooseSources('auto', { ...pins, releases }, work.emit, work.options.signal)
   return withPrograms(sources, { ...work, pins: { ...pins, modules, releases } }, async ({ labels }) => labels)
 }
 
@@ -62,11 +61,11 @@ export const convertBundle = async (
   { forLab = true } = {},
 ): Promise<void> => {
   const { cache, dir, emit, options } = given
-  const { kubernetesVersion, source } = former
+  const { source } = former
   const wanted = wantedOf(former)
   const key = await readyKey(wanted, dir)
   if (await readReady(cache.root, key, ['modules', 'releases'])) return
-  const pins = select(await readPins(kubernetesVersion, dir), wanted)
+  const pins = await pinsOf(wanted, dir)
   const work = { ...given, pins }
   const usable = usablePrograms(former, pins)
   const missing = Object.keys(programVersions(pins)).filter((name) => !usable.has(name))
@@ -83,11 +82,8 @@ export const convertBundle = async (
     options.signal?.throwIfAborted()
     throw problemError('bundle-archive-lacks-parts', { path, parts, reason: reasonOf(cause) }, { cause })
   }
-  if (!cache.find(pauseLabel)) await ensureHostPackages(emit, 'pause')
-  await cache.produce(pauseLabel, (out) => makePause(out, options.signal), options)
-  await writeReady(
-    cache.root,
-    key,
-    await assemble(wanted, { source, labels: new Map([...usable, ...added]) }, work, { forLab, former: same }),
-  )
+  // The first recipe had another program for the pause container.
+  const pause = former.versions && former.binaries.pause?.split('/')[1]
+  const labels = await withPause(new Map([...usable, ...added, ...(pause ? [['pause', pause] as const] : [])]), work)
+  await writeReady(cache.root, key, await assemble(wanted, { source, labels }, work, { forLab, former: same }))
 }

@@ -1,7 +1,8 @@
-import { chmod, copyFile, link, rm } from 'node:fs/promises'
+import { chmod, copyFile, link, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
+import { layerPath, splitIntoLayers } from './base-layers.js'
 import type { Cache, ProduceOptions } from './cache.js'
 import { keyOf } from './digest.js'
 import { download } from './download.js'
@@ -18,7 +19,7 @@ export interface ReleaseOptions extends ProduceOptions {
 }
 
 /** Label of the programs of one release in the cache. */
-export const releaseLabel = (pin: ReleasePin): string => `${pin.name}-${keyOf('release', pin, process.arch)}`
+export const releaseLabel = (pin: ReleasePin): string => `${pin.name}-${keyOf('release', pin)}`
 
 /** Parallel downloads: enough to use the bandwidth, few enough for a server. */
 const lanes = 4
@@ -104,18 +105,22 @@ const fetchRelease = async (
   options: HttpOptions,
 ): Promise<void> => {
   const missing = wantedOf(pin, out)
-  for (const file of files) {
+  const saved = join(out, 'base.tar')
+  if (pin.base) missing.set(pin.base, saved)
+  const keepsLayers = pin.image !== undefined && pin.baseOf !== undefined
+  for (const [i, file] of files.entries()) {
     const to = downloadPath(cache, pin, file.digest)
     await download({ ...options, ...file, to, onBytes: (done, total) => bytes.set(file, done, total || file.size) })
     const [program = ''] = pin.programs
     if (!pin.unpack) await link(to, join(out, program)).catch(() => copyFile(to, join(out, program)))
     // A program may be in several layers. The uppermost layer counts, and it comes first here.
     else for (const path of await unpackFiles(to, missing, options.signal)) missing.delete(path)
-    await rm(to)
-    if (missing.size === 0) break
+    await (keepsLayers ? rename(to, layerPath(out, files.length - 1 - i)) : rm(to))
+    if (missing.size === 0 && !keepsLayers) break
   }
+  // Without it, the images take their files from Debian.
+  if (pin.base && !missing.delete(pin.base)) await splitIntoLayers(saved, out, options.signal)
   const absent = [...missing.keys()].join(', ')
-  if (pin.unpack && absent)
-    throw problemError('download-failed', { url: pin.image ?? filled(pin.url ?? '', ''), reason: `no ${absent} in it` })
+  if (pin.unpack && absent) throw problemError('download-failed', { url: pin.image ?? pin.url ?? '', reason: `no ${absent} in it` })
   for (const program of pin.programs) await chmod(join(out, program), 0o755)
 }

@@ -1,6 +1,7 @@
 import { mkdir, readFile, rename } from 'node:fs/promises'
 import { availableParallelism, totalmem } from 'node:os'
 import { join } from 'node:path'
+import { defaultProcessor, nodeArch } from '../base/processor.js'
 import { runProcess } from '../machine/process.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
@@ -53,12 +54,12 @@ export const canCompile = (): Promise<boolean> =>
   )
 
 /** All inputs of `buildModule`, for the key of the cache. The go.sum contains the digest of every source. */
-export const buildInputs = async (dir: string, pin: ModulePin, go: string): Promise<unknown[]> => [
+export const buildInputs = async (dir: string, { processor = defaultProcessor(), ...pin }: ModulePin, go: string): Promise<unknown[]> => [
   pin,
   flags(pin),
   await Promise.all((await moduleFiles(dir)).map((name) => readFile(join(dir, name), 'utf8'))),
   go,
-  process.arch,
+  nodeArch(processor),
 ]
 
 /**
@@ -132,12 +133,14 @@ const go = async (
   { settings = [], ...options }: { signal?: AbortSignal; onLine?: (line: string) => void; settings?: readonly string[] },
 ): Promise<{ stdout: string }> => {
   const all = [`CGO_ENABLED=${pin.cgo ? 1 : 0}`, 'GOWORK=off', 'GOFLAGS=', ...memorySettings(), ...settings]
-  const argv = contained(['env', '-C', dir, ...all, 'go', ...args])
-  const result = await runProcess(argv, { timeoutMs: hour, allowFailure: true, ...options }).catch((error: unknown) => {
-    if (error instanceof ProblemError && error.problem.code === problemCodes['command-timed-out'])
-      throw problemError('build-failed', { module: pin.name, output: 'not done after an hour' }, { cause: error })
-    throw error
-  })
+  const env = { ...Object.fromEntries(all.map((one) => one.split('='))), GOOS: 'linux', GOARCH: pin.processor ?? defaultProcessor() }
+  const result = await runProcess(contained(['go', ...args]), { cwd: dir, env, timeoutMs: hour, allowFailure: true, ...options }).catch(
+    (error: unknown) => {
+      if (error instanceof ProblemError && error.problem.code === problemCodes['command-timed-out'])
+        throw problemError('build-failed', { module: pin.name, output: 'not done after an hour' }, { cause: error })
+      throw error
+    },
+  )
   if (result.exit === 0) return result
   const output = result.stderr.trim()
   if (/no space left on device/.test(output)) throw problemError('cache-disk-full', { where: "Go's caches" })

@@ -1,5 +1,6 @@
 import { stat } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
+import { processorName, runsHere, supportedProcessors } from '../base/processor.js'
 import { isSupported } from '../config/versions.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { type ArchiveIndex, readArchive } from './archive-index.js'
@@ -15,6 +16,7 @@ import { digestsOfObjects, isCurrent, pathsOf, storeReady } from './ready.js'
 import { asDiskFull, requireSpace } from './space.js'
 import { runTar } from './tar-program.js'
 import { verifyObjects } from './verify.js'
+import { processorOf } from './wanted.js'
 
 /** Number of differences that are reported. The first ones are sufficient. */
 const shownProblems = 20
@@ -28,13 +30,15 @@ const shownProblems = 20
  */
 export const importBundle = async (
   file: string,
-  { cache, pinsDir, emit, signal, forLab = true }: ArchiveOptions & { forLab?: boolean },
+  { cache, pinsDir, emit, signal, forLab: mayHaveLabs = true }: ArchiveOptions & { forLab?: boolean },
 ): Promise<{ items: number }> => {
   const path = resolve(file)
   const index = await readArchive(path, signal)
-  if (index.arch !== process.arch)
-    throw problemError('invalid-bundle-archive', { path, reason: `it is for the processor type ${index.arch}, not ${process.arch}` })
-  const usable = (bundle: ReadyBundle): ReadyBundle => (forLab ? bundle : withoutLabParts(bundle))
+  const ofArchive = processorName(index.arch)
+  if (!supportedProcessors.includes(ofArchive))
+    throw problemError('invalid-bundle-archive', { path, reason: `it is for the processor type ${ofArchive}` })
+  const forLab = mayHaveLabs && runsHere(ofArchive)
+  const usable = (bundle: ReadyBundle): ReadyBundle => ({ processor: ofArchive, ...(forLab ? bundle : withoutLabParts(bundle)) })
   const all = Object.entries(index.ready).map(([name, content]) => [name, usable(readyIn(content, index, path))] as const)
   const current = await Promise.all(all.map(([name, bundle]) => isCurrent(name, bundle, pinsDir)))
   const bundles = all.filter((_, n) => current[n])
@@ -60,7 +64,7 @@ export const importBundle = async (
         const leftOut = Object.keys(index.objects)
           .filter(isOnlyForLabs)
           .map((label) => `--exclude=objects/${label}`)
-        const how = forLab ? ['--same-owner'] : ['--no-same-owner', '--no-xattrs', '--anchored', ...leftOut]
+        const how = forLab ? ['--same-owner'] : ['--no-same-owner', '--no-xattrs', ...leftOut]
         await shownStep(emit, 'bundle/import', 'archive', (amount) =>
           runTar([...how, '-p', '-xf', path, '-C', aside, 'objects'], size, amount, signal),
         )
@@ -74,12 +78,22 @@ export const importBundle = async (
       },
       options,
     )
-    for (const bundle of former) await convertBundle(bundle, path, { cache, dir: pinsDir ?? ownPins, emit, options }, { forLab })
+    for (const bundle of former)
+      await convertBundle(
+        bundle,
+        path,
+        { cache, dir: pinsDir ?? ownPins, emit, options },
+        { forLab: forLab && runsHere(processorOf(bundle)) },
+      )
   } catch (error) {
     throw asDiskFull(error, `the bundle in ${cache.root}`)
   }
   if (!forLab && Object.keys(index.objects).some(isOnlyForLabs))
-    emit({ type: 'note', level: 'info', text: 'imported for existing hosts. For a lab, import the archive again as root' })
+    emit({
+      type: 'note',
+      level: 'info',
+      text: `imported for existing hosts. For a lab, import the archive ${runsHere(ofArchive) ? 'again as root' : `on Linux with ${ofArchive}`}`,
+    })
   return { items: labels.length }
 }
 

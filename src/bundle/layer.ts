@@ -18,10 +18,15 @@ const versionsText = (pins: Pins): string =>
     .join('')
 
 /**
- * Fills `dir`/root with the files that are mounted over the root file system of a machine: programs, their versions, and a snapshot of an
+ * Fills `dir`/root with the files that are mounted over the root file system of a machine: programs, their versions and, for a lab, a snapshot of an
  * empty etcd. The programs are hard links to the cache, so they need no space.
  */
-export const makeLayer = async (dir: string, pins: Pins, pathOf: (program: string) => string, signal?: AbortSignal): Promise<void> => {
+export const makeLayer = async (
+  dir: string,
+  pins: Pins,
+  pathOf: (program: string) => string,
+  { forLab, signal }: { forLab: boolean; signal?: AbortSignal },
+): Promise<void> => {
   const root = join(dir, 'root')
   for (const [folder, names] of Object.entries(pins.install)) {
     await mkdir(join(root, folder), { recursive: true })
@@ -35,5 +40,5 @@ export const makeLayer = async (dir: string, pins: Pins, pathOf: (program: strin
   const share = join(root, 'usr/local/share/quorate')
   await mkdir(share, { recursive: true })
   await writeFile(join(share, 'versions'), versionsText(pins))
-  await makeEmptySnapshot(join(root, snapshotPath), join(root, 'usr/local/bin'), signal)
+  if (forLab) await makeEmptySnapshot(join(root, snapshotPath), join(root, 'usr/local/bin'), signal)
 }

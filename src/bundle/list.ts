@@ -1,3 +1,4 @@
+import { defaultProcessor, runsHere } from '../base/processor.js'
 import type { ReadyBundle, Source } from './bundle.js'
 import type { Cache } from './cache.js'
 import { canCompile } from './go-build.js'
@@ -8,6 +9,7 @@ import { locatePrograms, type Programs } from './programs.js'
 import { readyBundles } from './ready.js'
 import { rootfsLabel } from './rootfs.js'
 import { isFromFolder } from './unpinned.js'
+import { processorOf } from './wanted.js'
 
 /** One part of the bundle: a program, an image, the root file system, or an artefact built from them. */
 export interface BundlePart {
@@ -42,11 +44,20 @@ const programsIn = (cache: Cache, { source, binaries }: ReadyBundle): Programs =
 })
 
 /** Every pinned part of the bundle, and whether this computer has it. Reads only lists and runs no program except `go env`. */
-export const listBundle = async (cache: Cache, kubernetesVersion: string, dir: string = pinsDir): Promise<BundlePart[]> => {
-  const ready = (await readyBundles(cache.root, dir)).filter(({ wanted }) => wanted.kubernetesVersion === kubernetesVersion)
+export const listBundle = async (
+  cache: Cache,
+  kubernetesVersion: string,
+  dir: string = pinsDir,
+  processor = defaultProcessor(),
+): Promise<BundlePart[]> => {
+  const ready = (await readyBundles(cache.root, dir)).filter(
+    ({ wanted }) => wanted.kubernetesVersion === kubernetesVersion && processorOf(wanted) === processor,
+  )
   const bundle = ready.at(-1)?.bundle
-  const pins = select(await readPins(kubernetesVersion, dir), ready.at(-1)?.wanted ?? {})
-  const located = bundle ? programsIn(cache, bundle) : await locatePrograms((await canCompile()) ? 'modules' : 'releases', pins, dir)
+  const pins = select(await readPins(kubernetesVersion, dir, processor), ready.at(-1)?.wanted ?? {})
+  const located = bundle
+    ? programsIn(cache, bundle)
+    : await locatePrograms(runsHere(processor) && (await canCompile()) ? 'modules' : 'releases', pins, dir)
   const listOf = manifests(cache)
   const programs = Object.entries(programVersions(pins)).map(async ([name, version]): Promise<BundlePart> => {
     const part = await programPart(name, version.slice(1), located, listOf)

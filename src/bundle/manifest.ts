@@ -1,8 +1,8 @@
 import type { Stats } from 'node:fs'
 import { lstat, readdir, readFile, readlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { digestOfFile } from '../base/file-digest.js'
 import { type Problem, problem } from '../model/problem.js'
-import { digestOfFile } from './digest.js'
 
 /** One entry of a tree: f file, d directory, l symbolic link, o other. `is` = sha256 of a file, target of a link. */
 export interface ManifestEntry {

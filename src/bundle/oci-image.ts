@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto'
 import { open, stat } from 'node:fs/promises'
 import { posix } from 'node:path'
-import { ownProcessor } from '../base/processor.js'
+import { defaultProcessor } from '../base/processor.js'
 import { sha256 } from '../base/sha256.js'
+import type { BaseLayer } from './base-layers.js'
 import { tarEnd, tarFile, tarHeader, tarPadding, tarText, type Write, writerOf } from './tar-write.js'
 
 /** A file of an image: its path in the image, and the source of its content. */
@@ -14,6 +15,10 @@ export interface ImageFile {
 
 export interface ImageSpec {
   reference: string
+  /** Default: `defaultProcessor`. */
+  processor?: string
+  /** Below the layer with the files. */
+  layers?: readonly BaseLayer[]
   files: readonly ImageFile[]
   entrypoint?: readonly string[]
   user?: string
@@ -26,6 +31,8 @@ const parentsOf = (files: readonly ImageFile[]): string[] => {
   return [...dirs].sort()
 }
 
+const blobOf = ({ digest }: { digest: string }): string => `blobs/${digest.replace(':', '/')}`
+
 const writeLayer = async (files: readonly ImageFile[], write: Write): Promise<void> => {
   for (const dir of parentsOf(files)) await write(tarHeader(`${dir.slice(1)}/`, 0, 0o755, '5'))
   for (const file of [...files].sort((a, b) => (a.path < b.path ? -1 : 1)))
@@ -34,7 +41,7 @@ const writeLayer = async (files: readonly ImageFile[], write: Write): Promise<vo
 }
 
 /**
- * Writes an image as an archive in the OCI image layout, and adds the manifest.json of `docker save` for older importers. The image has one
+ * Writes an image as an archive in the OCI image layout, and adds the manifest.json of `docker save` for older importers. The image ends with one
  * uncompressed layer with the given files. The same files produce the same bytes. Returns the digest of the manifest.
  */
 export const writeImage = async (out: string, spec: ImageSpec): Promise<string> => {
@@ -44,8 +51,11 @@ export const writeImage = async (out: string, spec: ImageSpec): Promise<string> 
     measured.hash.update(chunk)
   })
   const layerDigest = measured.hash.digest('hex')
+  const { layers: below = [] } = spec
+  const own = { digest: `sha256:${layerDigest}`, diffId: `sha256:${layerDigest}`, size: measured.size }
+  const layers = [...below, own]
   const config = JSON.stringify({
-    architecture: ownProcessor(),
+    architecture: spec.processor ?? defaultProcessor(),
     os: 'linux',
     created: '1970-01-01T00:00:00Z',
     config: {
@@ -53,14 +63,18 @@ export const writeImage = async (out: string, spec: ImageSpec): Promise<string> 
       ...(spec.entrypoint ? { Entrypoint: spec.entrypoint } : {}),
       ...(spec.user ? { User: spec.user } : {}),
     },
-    rootfs: { type: 'layers', diff_ids: [`sha256:${layerDigest}`] },
-    history: [{ created: '1970-01-01T00:00:00Z', created_by: 'quorate' }],
+    rootfs: { type: 'layers', diff_ids: layers.map(({ diffId }) => diffId) },
+    history: layers.map(() => ({ created: '1970-01-01T00:00:00Z', created_by: 'quorate' })),
   })
   const manifest = JSON.stringify({
     schemaVersion: 2,
     mediaType: 'application/vnd.oci.image.manifest.v1+json',
     config: { mediaType: 'application/vnd.oci.image.config.v1+json', digest: `sha256:${sha256(config)}`, size: Buffer.byteLength(config) },
-    layers: [{ mediaType: 'application/vnd.oci.image.layer.v1.tar', digest: `sha256:${layerDigest}`, size: measured.size }],
+    layers: layers.map(({ digest, diffId, size }) => ({
+      mediaType: `application/vnd.oci.image.layer.v1.tar${digest === diffId ? '' : '+gzip'}`,
+      digest,
+      size,
+    })),
   })
   const manifestDigest = `sha256:${sha256(manifest)}`
   const index = JSON.stringify({
@@ -82,10 +96,11 @@ export const writeImage = async (out: string, spec: ImageSpec): Promise<string> 
     await tarText(write, 'index.json', index)
     await tarText(write, `blobs/sha256/${sha256(manifest)}`, manifest)
     await tarText(write, `blobs/sha256/${sha256(config)}`, config)
+    for (const layer of below) await tarFile(write, blobOf(layer), layer.path, layer.size, 0o644)
     await write(tarHeader(`blobs/sha256/${layerDigest}`, measured.size, 0o644, '0'))
     await writeLayer(spec.files, write)
     await write(tarPadding(measured.size))
-    const legacy = [{ Config: `blobs/sha256/${sha256(config)}`, RepoTags: [spec.reference], Layers: [`blobs/sha256/${layerDigest}`] }]
+    const legacy = [{ Config: `blobs/sha256/${sha256(config)}`, RepoTags: [spec.reference], Layers: layers.map(blobOf) }]
     await tarText(write, 'manifest.json', JSON.stringify(legacy))
     await write(tarEnd())
   } finally {

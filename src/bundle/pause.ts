@@ -3,6 +3,8 @@ import { join } from 'node:path'
 import { runProcess } from '../machine/process.js'
 import { contained } from './contained.js'
 import { keyOf } from './digest.js'
+import { ensureHostPackages } from './host-packages.js'
+import type { Programs, ProgramsWork } from './programs.js'
 
 /**
  * The program of the pause container: it keeps a pod's namespaces open, reaps orphaned processes, and ends on SIGTERM. Every pod has one;
@@ -24,7 +26,7 @@ int main(int count, char **words) {
 }
 `
 
-export const pauseLabel = `pause-${keyOf(pauseSource)}`
+const pauseLabel = `pause-${keyOf(pauseSource)}`
 
 /** Compiles `dir`/pause. It is static, because its image contains nothing else. */
 export const makePause = async (dir: string, signal?: AbortSignal): Promise<void> => {
@@ -34,4 +36,15 @@ export const makePause = async (dir: string, signal?: AbortSignal): Promise<void
     timeoutMs: 60_000,
     ...(signal ? { signal } : {}),
   })
+}
+
+/** Adds the program of the pause container to programs that lack it, because they were compiled. */
+export const withPause = async (
+  labels: Programs['labels'],
+  { cache, emit, options }: Pick<ProgramsWork, 'cache' | 'emit' | 'options'>,
+): Promise<Programs['labels']> => {
+  if (labels.has('pause')) return labels
+  if (!cache.find(pauseLabel)) await ensureHostPackages(emit, 'pause')
+  await cache.produce(pauseLabel, (out) => makePause(out, options.signal), options)
+  return new Map([...labels, ['pause', pauseLabel]])
 }

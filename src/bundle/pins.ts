@@ -2,15 +2,16 @@ import { readFileSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parse } from 'yaml'
-import { ownProcessor } from '../base/processor.js'
+import { defaultProcessor } from '../base/processor.js'
 import { sha256 } from '../base/sha256.js'
 import { isPinned, isSupported, parseVersion, supportedVersions, versionOf } from '../config/versions.js'
 import { problemError } from '../model/problem.js'
 import { packageFile } from '../package.js'
 import type { Wanted } from './wanted.js'
 
-/** Content of bundle/bundle.yaml for one version of Kubernetes. */
+/** Content of bundle/bundle.yaml for one version of Kubernetes and one processor type. */
 export interface Pins {
+  processor: string
   modules: ModulePin[]
   releases: ReleasePin[]
   install: Record<string, string[]>
@@ -30,6 +31,8 @@ export interface ModulePin {
   /** Name of an optional part in wanted.ts. Built only for a cluster that uses it. */
   only?: string
   programs: ProgramPin[]
+  /** Absent = `defaultProcessor`. */
+  processor?: string
 }
 
 export interface ProgramPin {
@@ -60,6 +63,12 @@ export interface ReleasePin {
   /** Of the file or image, as `sha256:HEX` or `sha512:HEX`, from releases.sum. */
   digest?: string
   unpack?: string
+  /** Images with these programs take their other files from the layers of this release, instead of Debian. */
+  baseOf?: string[]
+  /** For a file: the path in it of the image with these layers. */
+  base?: string
+  /** For an image with several platforms. */
+  processor?: string
   only?: string
   programs: string[]
 }
@@ -100,15 +109,15 @@ export const placeholdersOf = (kubernetesVersion: string): Readonly<Record<strin
 }
 
 /** Throws version-not-in-bundle. */
-export const readPins = async (kubernetesVersion: string, dir: string = pinsDir): Promise<Pins> => {
-  const values = placeholdersOf(kubernetesVersion)
+export const readPins = async (kubernetesVersion: string, dir: string = pinsDir, processor = defaultProcessor()): Promise<Pins> => {
+  const values: Record<string, string> = { ...placeholdersOf(kubernetesVersion), arch: processor }
   const [text, digests] = await Promise.all([readFile(`${dir}/bundle.yaml`, 'utf8'), readDigests(dir)])
-  const pins = parse(text.replace(/\{(\w+)\}/g, (whole, name: string) => values[name] ?? whole)) as Pins
-  const releases = pins.releases.map((pin) => withDigest(pin, digests))
+  const pins: Pins = { ...parse(text.replace(/\{(\w+)\}/g, (whole, name: string) => values[name] ?? whole)), processor }
+  const releases = pins.releases.map((pin) => withDigest({ ...pin, processor }, digests))
   if (isPinned(kubernetesVersion)) return { ...pins, releases }
   const release = releases.find(({ name }) => name === 'kubernetes')
   if (!release) throw new Error('bundle.yaml has no release of Kubernetes')
-  const { modules } = await readPins(versionOf(kubernetesVersion).base, dir)
+  const { modules } = await readPins(versionOf(kubernetesVersion).base, dir, processor)
   return {
     ...pins,
     modules: modules.map((one) => ({ ...one, programs: one.programs.filter(({ as }) => !release.programs.includes(as)) })),
@@ -118,7 +127,7 @@ export const readPins = async (kubernetesVersion: string, dir: string = pinsDir)
 }
 
 const withDigest = (pin: ReleasePin, digests: Map<string, string>): ReleasePin => {
-  const digest = digests.get(pin.image ?? (pin.url ?? '').replaceAll('{arch}', ownProcessor()))
+  const digest = digests.get(pin.image ?? pin.url ?? '')
   return digest ? { ...pin, digest } : pin
 }
 
@@ -148,6 +157,10 @@ export const imageOfProgram = (name: 'etcd' | 'coredns', part?: string): { refer
   if (!reference) throw new Error(`the bundle has no image of ${name}`)
   return { reference, tag: reference.slice(reference.lastIndexOf(':') + 1) }
 }
+
+/** The pins of the parts that a cluster needs. Throws version-not-in-bundle. */
+export const pinsOf = async (wanted: Wanted, dir: string = pinsDir): Promise<Pins> =>
+  select(await readPins(wanted.kubernetesVersion, dir, wanted.processor), wanted)
 
 /** Selects the parts that this cluster needs. The rest is not compiled. */
 export const select = (pins: Pins, { optional = [] }: Pick<Wanted, 'optional'>): Pins => {

@@ -26,10 +26,12 @@ export interface Programs {
 }
 
 /** What a source compiles and what it downloads. A module without a listed release is compiled for both. */
-const divide = (source: Source, { modules, releases }: Pins): Pick<Pins, 'modules' | 'releases'> => {
-  if (source === 'modules') return { modules, releases: [] }
+const divide = (source: Source, { modules, releases, processor }: Pins): Pick<Pins, 'modules' | 'releases'> => {
   const released = releases.flatMap(({ programs }) => programs)
-  return { modules: modules.filter(({ only, programs }) => only && !programs.some(({ as }) => released.includes(as))), releases }
+  const compiled = modules.filter(
+    ({ only, programs }) => source === 'modules' || (only && !programs.some(({ as }) => released.includes(as))),
+  )
+  return { modules: compiled.map((pin) => ({ ...pin, processor })), releases: source === 'modules' ? [] : releases }
 }
 
 /** Throws go-missing, addon-needs-go and go-too-old, for modules. */

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { lstat, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Cache } from './cache.js'
@@ -19,6 +20,8 @@ export interface PruneOptions {
   /** Delete nothing. */
   dryRun?: boolean
 }
+
+const mounts = '/proc/self/mounts'
 
 /** Younger artefacts stay, because a build that still runs may need them. */
 const keptMs = 3 * 3_600_000
@@ -47,7 +50,7 @@ export const pruneCache = async (cache: Cache, { used, pinsDir, dryRun = false }
   const ready = await readyBundles(cache.root, pinsDir)
   const ofBundles = ready.flatMap(({ bundle }) => Object.keys(bundle.objects))
   const needed = new Set([...ofBundles, ...(await labLabels(pinsDir))])
-  const paths = [...used, await readFile('/proc/self/mounts', 'utf8')]
+  const paths = [...used, existsSync(mounts) ? await readFile(mounts, 'utf8') : '']
   const names: string[] = []
   for (const label of (await readdir(objects).catch(() => [])).sort()) {
     const { mtimeMs } = await lstat(join(objects, label))

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
+import { nodeArch } from '../base/processor.js'
 import { sha256 } from '../base/sha256.js'
 import { compareVersions } from '../config/version-change.js'
 import { isPinned, isSupported, kubernetesVersions } from '../config/versions.js'
@@ -10,9 +11,9 @@ import { cacheRoot } from './cache.js'
 import { keyOf } from './digest.js'
 import { programVersions } from './layer.js'
 import { manifestName } from './manifest.js'
-import { moduleDigests, type Pins, pinsDir, placeholdersOf, readPins, select } from './pins.js'
+import { moduleDigests, type Pins, pinsDir, pinsOf, placeholdersOf } from './pins.js'
 import { sameProgramsAs } from './same-programs.js'
-import { type Wanted, wantedOf } from './wanted.js'
+import { processorOf, type Wanted, wantedOf } from './wanted.js'
 
 /** Increase this if the same pins produce different content. Bundles of older versions are then ignored. */
 const recipe = 4
@@ -44,7 +45,7 @@ export const readyKey = async (wanted: Wanted, dir: string = pinsDir): Promise<s
   const { optional = [] } = wanted
   const further = optional.filter((name) => name !== 'metallb').sort()
   if (!isPinned(wanted.kubernetesVersion)) further.push(wanted.kubernetesDigest ?? '')
-  return keyOf(recipe, sha256(pins), files, values, optional.includes('metallb'), process.arch, ...further)
+  return keyOf(recipe, sha256(pins), files, values, optional.includes('metallb'), nodeArch(processorOf(wanted)), ...further)
 }
 
 export const readyName = (key: string, source: Source): string => `ready-${key}-${source}.json`
@@ -54,7 +55,7 @@ const withPaths = (bundle: ReadyBundle, change: (path: string) => string): Ready
   ...bundle,
   ...(isForLabs(bundle) ? { rootfs: change(bundle.rootfs), containerd: change(bundle.containerd) } : {}),
   layer: change(bundle.layer),
-  emptyEtcdSnapshot: change(bundle.emptyEtcdSnapshot),
+  ...(bundle.emptyEtcdSnapshot ? { emptyEtcdSnapshot: change(bundle.emptyEtcdSnapshot) } : {}),
   binaries: Object.fromEntries(Object.entries(bundle.binaries).map(([name, path]) => [name, change(path)])),
   images: bundle.images.map((i) => ({ ...i, archive: change(i.archive) })),
 })
@@ -63,7 +64,7 @@ const withPaths = (bundle: ReadyBundle, change: (path: string) => string): Ready
 export const pathsOf = (bundle: ReadyBundle): string[] => [
   ...(isForLabs(bundle) ? [bundle.rootfs, bundle.containerd] : []),
   bundle.layer,
-  bundle.emptyEtcdSnapshot,
+  ...(bundle.emptyEtcdSnapshot ? [bundle.emptyEtcdSnapshot] : []),
   ...Object.values(bundle.binaries),
   ...bundle.images.map((i) => i.archive),
 ]
@@ -94,21 +95,27 @@ const storedBundles = async (root: string): Promise<{ key: string; bundle: Ready
   return (await Promise.all(found)).flat().sort((a, b) => b.writtenMs - a.writtenMs)
 }
 
+const storedFor = async (root: string, processor: string | undefined): Promise<ReadyBundle[]> =>
+  (await storedBundles(root)).map(({ bundle }) => bundle).filter((bundle) => processorOf(bundle) === processorOf({ processor }))
+
 /** The finished bundles with the wanted programs of Kubernetes, whatever their other parts, the last written one first. */
-export const bundlesWithKubernetes = async (root: string, { kubernetesVersion, kubernetesDigest }: Wanted): Promise<ReadyBundle[]> =>
-  (await storedBundles(root))
-    .map(({ bundle }) => bundle)
-    .filter((one) => one.kubernetesVersion === kubernetesVersion && (kubernetesDigest ?? one.kubernetesDigest) === one.kubernetesDigest)
+export const bundlesWithKubernetes = async (
+  root: string,
+  { kubernetesVersion, kubernetesDigest, processor }: Wanted,
+): Promise<ReadyBundle[]> =>
+  (await storedFor(root, processor)).filter(
+    (one) => one.kubernetesVersion === kubernetesVersion && (kubernetesDigest ?? one.kubernetesDigest) === one.kubernetesDigest,
+  )
 
 /** A finished bundle of another version of quorate, with the same programs as the bundle with this digest. */
 export const readyWithSamePrograms = async (
   root: string,
-  { digest, kubernetesDigest }: Pick<Bundle, 'digest'> & Pick<Wanted, 'kubernetesDigest'>,
+  { digest, kubernetesDigest, processor }: Pick<Bundle, 'digest'> & Pick<Wanted, 'kubernetesDigest' | 'processor'>,
   sources: readonly Source[],
 ): Promise<ReadyBundle | undefined> => {
-  const stored = (await storedBundles(root))
-    .map(({ bundle }) => bundle)
-    .filter((one) => sources.includes(one.source) && (kubernetesDigest ?? one.kubernetesDigest) === one.kubernetesDigest)
+  const stored = (await storedFor(root, processor)).filter(
+    (one) => sources.includes(one.source) && (kubernetesDigest ?? one.kubernetesDigest) === one.kubernetesDigest,
+  )
   const same = [digest, sameProgramsAs[digest]].flatMap((one) => stored.filter((bundle) => bundle.digest === one))
   return same.find(isForLabs) ?? same[0]
 }
@@ -159,10 +166,13 @@ export const findBundle = async (wanted: Wanted): Promise<ReadyBundle | undefine
 export const contentOf = async (wanted: Wanted): Promise<Pick<Bundle, 'digest' | 'versions'>> => {
   const bundle = await findBundle(wanted)
   if (bundle) return bundle
-  const pins = select(await readPins(wanted.kubernetesVersion), wanted)
+  const pins = await pinsOf(wanted)
   return { digest: await contentKey(pins, pinsDir), versions: programVersions(pins) }
 }
 
 /** Paths of the programs of a cluster's bundle, if the cache has them. Creates nothing. */
 export const findBinaries = async (wanted: Wanted): Promise<Bundle['binaries'] | undefined> =>
-  ((await findBundle(wanted)) ?? (await readyWithSamePrograms(cacheRoot(), await contentOf(wanted), sources)))?.binaries
+  (
+    (await findBundle(wanted)) ??
+    (await readyWithSamePrograms(cacheRoot(), { ...(await contentOf(wanted)), processor: wanted.processor }, sources))
+  )?.binaries

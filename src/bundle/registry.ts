@@ -1,4 +1,4 @@
-import { ownProcessor } from '../base/processor.js'
+import { defaultProcessor } from '../base/processor.js'
 import { sha256 } from '../base/sha256.js'
 import { problemError } from '../model/problem.js'
 import { getText, type HttpOptions } from './http.js'
@@ -43,10 +43,15 @@ const tokenFor = async (challenge: string, options: HttpOptions): Promise<string
 }
 
 /**
- * Layers of an image for this computer's architecture. The last one comes first, because it usually contains the programs. `digest` is that of
+ * Layers of an image for a processor type. The last one comes first, because it usually contains the programs. `digest` is that of
  * the image's manifest or index. Throws digest-mismatch, download-failed.
  */
-export const imageLayers = async (reference: string, digest: string, options: HttpOptions = {}): Promise<LayerSource[]> => {
+export const imageLayers = async (
+  reference: string,
+  digest: string,
+  options: HttpOptions = {},
+  processor = defaultProcessor(),
+): Promise<LayerSource[]> => {
   const { host, name } = parseReference(reference)
   const base = mirrored(`https://${host}/v2/${name}`)
   const headers: Record<string, string> = { accept: accepted }
@@ -65,8 +70,8 @@ export const imageLayers = async (reference: string, digest: string, options: Ht
   }
   let top = await manifest(digest)
   if (top.manifests) {
-    const mine = top.manifests.find((m) => m.platform?.os === 'linux' && m.platform.architecture === ownProcessor())
-    if (!mine) throw problemError('download-failed', { url: `${base}/manifests/${digest}`, reason: `no image for linux/${ownProcessor()}` })
+    const mine = top.manifests.find((m) => m.platform?.os === 'linux' && m.platform.architecture === processor)
+    if (!mine) throw problemError('download-failed', { url: `${base}/manifests/${digest}`, reason: `no image for linux/${processor}` })
     top = await manifest(mine.digest)
   }
   const { accept: _, ...rest } = headers

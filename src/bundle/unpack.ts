@@ -4,7 +4,7 @@ import { createGunzip } from 'node:zlib'
 import { readTar } from './tar-read.js'
 import { writerOf } from './tar-write.js'
 
-const normal = (path: string): string => path.replace(/^(\.?\/)+/, '')
+export const pathInArchive = (path: string): string => path.replace(/^(\.?\/)+/, '')
 
 /** The first two bytes of gzip (RFC 1952). */
 const isGzip = async (path: string): Promise<boolean> => {
@@ -14,6 +14,21 @@ const isGzip = async (path: string): Promise<boolean> => {
     return bytesRead === 2 && buffer[0] === 0x1f && buffer[1] === 0x8b
   } finally {
     await file.close()
+  }
+}
+
+/** Provides the content of a file, compressed by gzip or not. `read` may stop before its end. */
+export const withContent = async (path: string, read: (content: AsyncIterable<Buffer>) => Promise<void>): Promise<void> => {
+  const compressed = await isGzip(path)
+  const file = createReadStream(path, { highWaterMark: 1 << 20 })
+  // Not `pipeline`, which waits for the end.
+  const content = compressed ? file.pipe(createGunzip()) : file
+  file.on('error', (error) => content.destroy(error))
+  try {
+    await read(content)
+  } finally {
+    file.destroy()
+    content.destroy()
   }
 }
 
@@ -27,7 +42,7 @@ export const unpackFiles = async (archive: string, wanted: ReadonlyMap<string, s
   const take = async (source: AsyncIterable<Buffer>): Promise<void> => {
     for await (const entry of readTar(source)) {
       signal?.throwIfAborted()
-      const path = normal(entry.path)
+      const path = pathInArchive(entry.path)
       const to = wanted.get(path)
       if (to === undefined || entry.type !== '0') continue
       const file = await open(to, 'w', 0o755)
@@ -41,16 +56,6 @@ export const unpackFiles = async (archive: string, wanted: ReadonlyMap<string, s
       if (found.size === wanted.size) return
     }
   }
-  const compressed = await isGzip(archive)
-  const file = createReadStream(archive, { highWaterMark: 1 << 20 })
-  // Not `pipeline`: it waits for the end of the archive, which is not read after the last wanted file.
-  const content = compressed ? file.pipe(createGunzip()) : file
-  file.on('error', (error) => content.destroy(error))
-  try {
-    await take(content)
-    return found
-  } finally {
-    file.destroy()
-    content.destroy()
-  }
+  await withContent(archive, take)
+  return found
 }

@@ -1,21 +1,22 @@
 import { existsSync } from 'node:fs'
 import { chmod, copyFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
+import { digestOfFile } from '../base/file-digest.js'
 import { reasonOf } from '../base/reason.js'
 import { sha256 } from '../base/sha256.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { type ProblemName, problemCodes } from '../model/problem-codes.js'
 import { labelAbove } from './assemble.js'
 import type { Source } from './bundle.js'
-import { digestOfFile, keyOf } from './digest.js'
+import { keyOf } from './digest.js'
 import { programsFromReleases, releaseLabel } from './from-releases.js'
-import { getText } from './http.js'
 import { readManifest } from './manifest.js'
 import type { Pins } from './pins.js'
 import type { ProgramsWork } from './programs.js'
 import { shownStep } from './progress.js'
 import { bundlesWithKubernetes } from './ready.js'
-import { filled, mirrored } from './release-url.js'
+import { publishedDigest } from './release-files.js'
+import { mirrored } from './release-url.js'
 import { whyUnusable } from './usable-program.js'
 
 type Unpinned = NonNullable<Pins['unpinned']>
@@ -46,7 +47,7 @@ const digestOfPrograms = async (names: readonly string[], digestOf: (name: strin
 
 const requireUsable = async ({ version, release }: Unpinned, dir: string, from: string, signal?: AbortSignal): Promise<void> => {
   for (const program of release.programs) {
-    const reason = await whyUnusable(join(dir, program), version, signal)
+    const reason = await whyUnusable(join(dir, program), version, signal, release.processor)
     if (reason) throw problemError('kubernetes-programs-unusable', { version, from, reason: `${program} ${reason}` })
   }
 }
@@ -86,13 +87,10 @@ const copyFromFolder = async (unpinned: Unpinned, from: string, { cache, emit, o
   )
 }
 
-/** Kubernetes publishes the checksum of each file next to it. Returns the label. */
-const download = async ({ version, release }: Unpinned, url: string, { cache, emit, options }: Work): Promise<string> => {
+/** Returns the label. */
+const download = async ({ version, release }: Unpinned, { cache, emit, options }: Work): Promise<string> => {
   try {
-    const { text } = await getText(`${url}.sha512`, options)
-    const [checksum] = /^[0-9a-f]{128}\b/.exec(text.trim()) ?? []
-    if (!checksum) throw problemError('download-failed', { url: `${url}.sha512`, reason: 'the answer is not a checksum' })
-    const pin = { ...release, digest: `sha512:${checksum}` }
+    const pin = { ...release, digest: await publishedDigest(release.url ?? '', options) }
     await programsFromReleases(cache, [pin], emit, options, { step: 'bundle/kubernetes', title: 'programs of Kubernetes' })
     return releaseLabel(pin)
   } catch (error) {
@@ -110,8 +108,8 @@ const copyOrDownload = async (unpinned: Unpinned, request: UnpinnedRequest, work
   const { source, folder, kubernetesDigest: expected } = request
   if (folder === undefined && source === 'modules')
     throw problemError('kubernetes-programs-unavailable', { version, reason: '--source modules compiles only pinned versions' })
-  const from = folder === undefined ? mirrored(filled(release.url ?? '', '')) : resolve(folder)
-  const label = await (folder === undefined ? download : copyFromFolder)(unpinned, from, work)
+  const from = folder === undefined ? mirrored(release.url ?? '') : resolve(folder)
+  const label = await (folder === undefined ? download(unpinned, work) : copyFromFolder(unpinned, from, work))
   const entries = await readManifest(work.cache.place(label))
   const digest = await digestOfPrograms(release.programs, (name) => entries.find(({ path }) => path === name)?.is ?? '')
   if (expected !== undefined && digest !== expected)
@@ -127,7 +125,10 @@ const copyOrDownload = async (unpinned: Unpinned, request: UnpinnedRequest, work
 export const ensureUnpinned = async (unpinned: Unpinned, request: UnpinnedRequest, work: Work): Promise<Found> => {
   const { version } = unpinned
   const { source, folder, kubernetesDigest: expected } = request
-  const bundles = folder === undefined ? await bundlesWithKubernetes(work.cache.root, { kubernetesVersion: version }) : []
+  const bundles =
+    folder === undefined
+      ? await bundlesWithKubernetes(work.cache.root, { kubernetesVersion: version, processor: unpinned.release.processor })
+      : []
   const stored = bundles.map((one): Found => ({ label: labelAbove(one.binaries.kubelet ?? ''), digest: one.kubernetesDigest ?? '' }))
   const known = stored.find(({ label, digest }) => (expected ? digest === expected : source !== 'releases' || !isFromFolder(label)))
   if (known) return known

@@ -1,5 +1,5 @@
 import { basename } from 'node:path'
-import { ownProcessor } from '../base/processor.js'
+import { defaultProcessor, runsHere } from '../base/processor.js'
 import { reasonOf } from '../base/reason.js'
 import { runProcess } from '../machine/process.js'
 import { type Linkage, readLinkage } from './linkage.js'
@@ -10,8 +10,8 @@ const glibcLibraries = ['libc.so.6', 'libdl.so.2', 'libm.so.6', 'libpthread.so.0
 /** That of Ubuntu 22.04, the oldest system of a host. */
 const newestGlibc = 35
 
-const linkageProblem = ({ processor, loader, libraries, glibc }: Linkage): string | undefined => {
-  if (processor !== ownProcessor()) return `is for the processor type ${processor}, not ${ownProcessor()}`
+const linkageProblem = ({ processor, loader, libraries, glibc }: Linkage, wanted: string): string | undefined => {
+  if (processor !== wanted) return `is for the processor type ${processor}, not ${wanted}`
   if (loader !== undefined && !glibcLoaders.includes(loader)) return `needs the loader ${loader}, which machines do not have`
   const others = libraries.filter((name) => !glibcLibraries.includes(name) && name !== basename(loader ?? ''))
   if (others.length > 0) return `needs ${others.join(' and ')}, which machines do not have`
@@ -23,11 +23,16 @@ const versionArguments: Readonly<Record<string, readonly string[]>> = {
   kubectl: ['version', '--client'],
 }
 
-/** Why a program of Kubernetes cannot serve as this version on machines and in images. Runs it, so that it reports its version. */
-export const whyUnusable = async (path: string, version: string, signal?: AbortSignal): Promise<string | undefined> => {
+/** Why a program of Kubernetes cannot serve as this version on machines and in images. If this computer can, it asks the program for its version. */
+export const whyUnusable = async (
+  path: string,
+  version: string,
+  signal?: AbortSignal,
+  processor = defaultProcessor(),
+): Promise<string | undefined> => {
   const linkage = await readLinkage(path)
-  const problem = linkage ? linkageProblem(linkage) : 'is not a program for Linux'
-  if (problem) return problem
+  const problem = linkage ? linkageProblem(linkage, processor) : 'is not a program for Linux'
+  if (problem || !runsHere(processor)) return problem
   try {
     const argv = [path, ...(versionArguments[basename(path)] ?? ['--version'])] as const
     const { stdout } = await runProcess(argv, { timeoutMs: 120_000, ...(signal ? { signal } : {}) })

@@ -1,9 +1,12 @@
+import { defaultProcessor } from '../base/processor.js'
 import type { Cluster } from '../model/cluster.js'
 import type { ReadyBundle } from './bundle.js'
 
 /** What decides which bundle a cluster needs. */
 export interface Wanted {
   kubernetesVersion: string
+  /** The processor type of the machines. Default: `defaultProcessor`. */
+  processor?: string | undefined
   /** Values of `only` in bundle.yaml. Programs and images with another value are neither compiled nor downloaded. */
   optional?: readonly string[]
   /** For a version that is not pinned: the digest that its programs must have. Default: those that this computer got last. */
@@ -33,8 +36,12 @@ export const wantedOf = ({
   optional,
   binaries,
   kubernetesDigest,
-}: Pick<ReadyBundle, 'kubernetesVersion' | 'kubernetesDigest' | 'optional' | 'binaries'>): Wanted => ({
+  processor,
+}: Pick<ReadyBundle, 'kubernetesVersion' | 'processor' | 'kubernetesDigest' | 'optional' | 'binaries'>): Wanted => ({
   kubernetesVersion,
   optional: optional ?? ('metallb-speaker' in binaries ? ['metallb'] : []),
   kubernetesDigest,
+  processor,
 })
+
+export const processorOf = ({ processor = defaultProcessor() }: Pick<Wanted, 'processor'>): string => processor

@@ -60,6 +60,7 @@ export interface VersionRow {
 export interface BundleBuild {
   /** Of Kubernetes; the default version when absent. */
   version?: string
+  processor?: string
   /** With the programs of a version that is not pinned. */
   folder?: string
   /** Values of `only` in bundle.yaml. */
@@ -72,7 +73,7 @@ export interface BundleBuild {
 /** Functions of bundle/ for the command line. */
 export interface BundleVerbs {
   build(options: BundleBuild): Promise<{ path: string; items: BundleRow[]; ms: number; built: number }>
-  list(version?: string): Promise<BundleRow[]>
+  list(version?: string, processor?: string): Promise<BundleRow[]>
   versions(): Promise<VersionRow[]>
   verify(options: { emit: Emit; signal: AbortSignal }): Promise<{ checked: number; problems: Problem[] }>
   exportTo(file: string, options: { emit: Emit; signal: AbortSignal }): Promise<{ path: string; sizeBytes: number }>

@@ -16,3 +16,9 @@ export const versionGiven = (text: unknown): string | undefined => {
   if (!isSupported(version)) throw problemError('version-not-in-bundle', { have: supportedVersions, want: String(text) })
   return version
 }
+
+export const processorFlag = {
+  flags: '--processor <type>',
+  about: 'Processor type of the machines: amd64, arm64. Default: that of this computer on Linux, otherwise amd64',
+  choices: ['amd64', 'arm64'],
+} as const

@@ -31,8 +31,8 @@ export const readManifest = async (folder: string, digest: string): Promise<Mani
 }
 
 /** Throws OtherPlatform, or an Error if a part is missing. */
-export const readImage = async (folder: string, digest: string): Promise<Image> => {
-  const image = await followIndexes(await readManifest(folder, digest), (entry) => readManifest(folder, entry.digest))
+export const readImage = async (folder: string, digest: string, platform?: string): Promise<Image> => {
+  const image = await followIndexes(await readManifest(folder, digest), (entry) => readManifest(folder, entry.digest), platform)
   for (const blob of image.blobs)
     if ((await sizeAt(blobPath(folder, blob.digest))) !== blob.size) throw new Error(`the part ${blob.digest} is missing or damaged`)
   return image

@@ -16,9 +16,9 @@ export const unusedMs = 30 * 86_400_000
 const tagPath = (folder: string, reference: Reference): string => join(folder, 'tags', sha256(fullName(reference)))
 
 /** The image that a name had at its last pull. Undefined unless all of its parts are there, so that a damaged one is pulled again. */
-export const cachedImage = async (folder: string, reference: Reference): Promise<Image | undefined> => {
+export const cachedImage = async (folder: string, reference: Reference, platform?: string): Promise<Image | undefined> => {
   const digest = reference.digest ?? (await readFile(tagPath(folder, reference), 'utf8').catch(() => undefined))
-  return isDigest(digest) ? readImage(folder, digest).catch(() => undefined) : undefined
+  return isDigest(digest) ? readImage(folder, digest, platform).catch(() => undefined) : undefined
 }
 
 /** Records the use of a complete image, and the content of its tag. */

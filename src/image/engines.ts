@@ -17,9 +17,9 @@ export const saveFromEngine = async (name: string, archive: string, { signal, on
   const engines = [['docker'], ...(user ? [[...user.prefix, 'podman']] : []), ['podman']]
   for (const words of engines) {
     const engine = words.at(-1) ?? ''
-    const { exit, stderr } = await runProcess(['env', ...words, 'image', 'inspect', name], { signal, allowFailure: true })
+    const { exit, stderr } = await runProcess(['/usr/bin/env', ...words, 'image', 'inspect', name], { signal, allowFailure: true })
     if (exit === 0) {
-      await runProcess(['sh', '-c', 'exec "$@" > "$0"', archive, ...words, 'save', name], { signal, timeoutMs: saveMs })
+      await runProcess(['/bin/sh', '-c', 'exec "$@" > "$0"', archive, ...words, 'save', name], { signal, timeoutMs: saveMs })
       return engine
     }
     if (exit !== notInstalled && !/no such (image|object)|image not known|failed to find image/i.test(stderr))

@@ -2,9 +2,10 @@ import { existsSync } from 'node:fs'
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { moveIntoPlace, replaceFile } from '../base/atomic-file.js'
+import { groupBy } from '../base/group-by.js'
 import { problemError } from '../model/problem.js'
 import { blobPath, sizeAt } from './blobs.js'
-import { type Image, partsOf } from './manifest.js'
+import { type Image, ownPlatform, partsOf } from './manifest.js'
 import { fullName, isDigest, nameByDigest, normalName, type Reference } from './reference.js'
 
 /** An image that every node of a cluster gets. Its parts are in the same folder as the list. */
@@ -15,6 +16,8 @@ export interface LoadedImage {
   sizeBytes: number
   /** The digests of its files, from the top to the layers. */
   parts: string[]
+  /** Such as linux/amd64. Earlier releases had only that of their computer, and did not record it. */
+  platforms?: string[]
 }
 
 export interface Loaded {
@@ -62,6 +65,8 @@ const writeLoaded = async (folder: string, loaded: Loaded): Promise<void> => {
 export interface NamedImage {
   name: string
   image: Image
+  /** Default: `ownPlatform`. A name can occur once for each platform. */
+  platform?: string
 }
 
 /** Moves images from a temporary folder on the same disk, and replaces those with the same names. Requires the lock of the cluster. */
@@ -72,13 +77,14 @@ export const addLoaded = async (folder: string, from: string, named: readonly Na
     // Images share layers, so the file may have moved already.
     if ((await sizeAt(blobPath(from, digest))) !== undefined) await moveIntoPlace(blobPath(from, digest), blobPath(folder, digest))
   }
-  const added = named.map(({ name, image }): LoadedImage => {
-    const parts = partsOf(image)
+  const added = [...groupBy(named, ({ name }) => name)].map(([name, forms]): LoadedImage => {
+    const parts = new Map(forms.flatMap(({ image }) => partsOf(image)).map(({ digest, size }) => [digest, size]))
     return {
       name,
-      digest: image.top.digest,
-      sizeBytes: parts.reduce((sum, { size }) => sum + size, 0),
-      parts: parts.map((one) => one.digest),
+      digest: forms[0]?.image.top.digest ?? '',
+      sizeBytes: [...parts.values()].reduce((sum, size) => sum + size, 0),
+      parts: [...parts.keys()],
+      platforms: forms.map(({ platform = ownPlatform() }) => platform),
     }
   })
   const isOther = (name: string): boolean => !added.some((one) => one.name === name)

@@ -53,7 +53,7 @@ const scopeOf = (key: string): string =>
 /** The protocol of github.com/docker/docker-credential-helpers. */
 const askHelper = async (helper: string, server: string, prefix: readonly string[]): Promise<Login | undefined> => {
   const program = `docker-credential-${helper}`
-  const { exit, stdout, stderr } = await runProcess(['env', ...prefix, program, 'get'], {
+  const { exit, stdout, stderr } = await runProcess(['/usr/bin/env', ...prefix, program, 'get'], {
     stdin: server,
     timeoutMs: 15_000,
     allowFailure: true,

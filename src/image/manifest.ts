@@ -1,4 +1,4 @@
-import { ownProcessor } from '../base/processor.js'
+import { defaultProcessor } from '../base/processor.js'
 import { sha256 } from '../base/sha256.js'
 import { isDigest } from './reference.js'
 
@@ -46,8 +46,8 @@ export const parseManifest = (bytes: Buffer): Manifest => {
 
 export const descriptorOf = ({ mediaType, digest, size }: Descriptor): Descriptor => ({ mediaType, digest, size })
 
-/** The machines of a cluster have the processor type of this computer. */
-export const ownPlatform = (): string => `linux/${ownProcessor()}`
+/** That of the machines of a lab. */
+export const ownPlatform = (): string => `linux/${defaultProcessor()}`
 
 /** Without the first variant of a processor type, which all of its processors support. */
 export const platformName = ({ os = 'linux', architecture, variant }: Platform): string =>
@@ -55,25 +55,27 @@ export const platformName = ({ os = 'linux', architecture, variant }: Platform):
 
 /** Thrown for an image that does not run on the machines. */
 export class OtherPlatform extends Error {
-  constructor(readonly has: string) {
-    super(`the image is for ${has}, but the machines need ${ownPlatform()}`)
+  constructor(
+    readonly has: string,
+    readonly needs: string,
+  ) {
+    super(`the image is for ${has}, but the machines need ${needs}`)
   }
 }
 
 /** The entry of an index that runs on the machines. Throws OtherPlatform. */
-export const ownEntry = (manifests: readonly Descriptor[]): Descriptor => {
-  const own =
-    manifests.find((one) => one.platform && platformName(one.platform) === ownPlatform()) ?? manifests.find((one) => !one.platform)
+const ownEntry = (manifests: readonly Descriptor[], platform: string): Descriptor => {
+  const own = manifests.find((one) => one.platform && platformName(one.platform) === platform) ?? manifests.find((one) => !one.platform)
   if (own) return own
   // Attestations have the platform unknown/unknown.
   const others = manifests.map((one) => platformName(one.platform ?? {})).filter((name) => !name.startsWith('unknown/'))
-  throw new OtherPlatform([...new Set(others)].join(', ') || 'no platform')
+  throw new OtherPlatform([...new Set(others)].join(', ') || 'no platform', platform)
 }
 
 /** Throws OtherPlatform if the configuration of an image names another platform. That of an artifact names none. */
-export const requireOwnPlatform = (config: Buffer): void => {
+export const requirePlatform = (config: Buffer, platform = ownPlatform()): void => {
   const { os = 'linux', architecture } = (JSON.parse(config.toString('utf8')) ?? {}) as Platform
-  if (architecture && `${os}/${architecture}` !== ownPlatform()) throw new OtherPlatform(`${os}/${architecture}`)
+  if (architecture && `${os}/${architecture}` !== platform) throw new OtherPlatform(`${os}/${architecture}`, platform)
 }
 
 /** An image as the machines need it: the manifests from its top to that of their platform, and the blobs of the last one. */
@@ -86,12 +88,16 @@ export interface Image {
 const deepestIndex = 4
 
 /** Follows the indexes to the platform of the machines. Throws OtherPlatform, and the errors of `read`. */
-export const followIndexes = async (top: Manifest, read: (entry: Descriptor) => Promise<Manifest>): Promise<Image> => {
+export const followIndexes = async (
+  top: Manifest,
+  read: (entry: Descriptor) => Promise<Manifest>,
+  platform = ownPlatform(),
+): Promise<Image> => {
   const manifests = [top]
   let last = top
   while (last.manifests) {
     if (manifests.length > deepestIndex) throw new Error('an index is nested too deeply')
-    last = await read(ownEntry(last.manifests))
+    last = await read(ownEntry(last.manifests, platform))
     manifests.push(last)
   }
   return { top, manifests, blobs: last.blobs }

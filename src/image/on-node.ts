@@ -1,3 +1,4 @@
+import { processorName } from '../base/processor.js'
 import { requireSpace } from '../machine/free-space.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
@@ -50,14 +51,22 @@ const requireSpaceFor = async ({ machine, isLab }: NodeAccess, { sizeBytes }: Lo
 /** The script also works before containerd's first start. */
 export const nodeScript = (
   { programs }: Pick<NodeAccess, 'programs'>,
-  work: { archive?: string; loaded?: string; remove?: string },
+  work: { archive?: string; loaded?: string; remove?: string; platform?: string },
 ): string => {
   const noBundle = { archives: '', tags: '', pinned: '', owner: 'quorate-loaded', programs }
   const own = { platform: ownPlatform(), archive: '', loaded: '', remove: '', ...work }
   return guestScript('install/loaded-images.sh', { ...noBundle, ...own }, 'install/import-images.sh')
 }
 
-const differenceOf = (listing: string, { images, removed }: Loaded, isLab: boolean, removing: readonly string[] = []): Difference => {
+/** The scripts print the processor type after the images. */
+const platformIn = (listing: string): string => {
+  const [, processor] = /^processor (\S+)$/m.exec(listing) ?? []
+  return processor ? `linux/${processorName(processor)}` : ownPlatform()
+}
+
+/** A node lacks only the images that exist for its platform. */
+const differenceOf = (listing: string, { images: all, removed }: Loaded, isLab: boolean, removing: readonly string[] = []): Difference => {
+  const images = all.filter(({ platforms = [ownPlatform()] }) => platforms.includes(platformIn(listing)))
   const rows = listing.split('\n').map((line) => line.trim().split(/\s+/))
   const present = new Map(
     rows.map(([name = '', , digest = '', ...rest]): [string, Present] => [name, { digest, labels: rest.at(-1) ?? '' }]),
@@ -76,7 +85,8 @@ const differenceOf = (listing: string, { images, removed }: Loaded, isLab: boole
 
 /** Changes nothing. Undefined if containerd does not answer. */
 export const compareNode = async ({ machine, isLab }: NodeAccess, loaded: Loaded): Promise<Difference | undefined> => {
-  const question = 'test -S /run/containerd/containerd.sock && PATH=/usr/local/bin:$PATH ctr --namespace k8s.io images ls'
+  const question =
+    'test -S /run/containerd/containerd.sock && PATH=/usr/local/bin:$PATH ctr --namespace k8s.io images ls && echo "processor $(uname -m)"'
   const { exit, stdout } = await machine.sh(question, { timeoutMs: 30_000, allowFailure: true })
   return exit === 0 ? differenceOf(stdout, loaded, isLab) : undefined
 }
@@ -97,19 +107,19 @@ export const reconcileNode = async (
 ): Promise<Difference> => {
   const { machine } = node
   const limits = { timeoutMs: importMs, ...(signal ? { signal } : {}) }
-  const difference = differenceOf(
-    (await machine.sh(nodeScript(node, {}), { ...limits, timeoutMs: 120_000 })).stdout,
-    loaded,
-    node.isLab,
-    removing,
-  )
+  const { stdout: listing } = await machine.sh(nodeScript(node, {}), { ...limits, timeoutMs: 120_000 })
+  const [difference, platform] = [differenceOf(listing, loaded, node.isLab, removing), platformIn(listing)]
   if (difference.stale.length > 0) await machine.sh(nodeScript(node, { remove: difference.stale.join(' ') }), limits)
   for (const image of difference.missing) {
     await requireSpaceFor(node, image)
-    await withArchive(folder, image, (path) =>
-      machine.upload(path, uploadPath, { mode: 0o600, onProgress: (bytes) => onProgress?.(image, bytes), ...(signal ? { signal } : {}) }),
+    await withArchive(
+      folder,
+      image,
+      (path) =>
+        machine.upload(path, uploadPath, { mode: 0o600, onProgress: (bytes) => onProgress?.(image, bytes), ...(signal ? { signal } : {}) }),
+      platform,
     )
-    await machine.sh(nodeScript(node, { archive: uploadPath, loaded: image.name }), limits)
+    await machine.sh(nodeScript(node, { archive: uploadPath, loaded: image.name, platform }), limits)
   }
   return difference
 }

@@ -2,7 +2,7 @@ import { readFile, rm } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { blobPath, readManifest, sizeAt, writeBlob } from './blobs.js'
 import { cachedImage, recordPull } from './cache.js'
-import { followIndexes, type Image, type Manifest, requireOwnPlatform } from './manifest.js'
+import { followIndexes, type Image, type Manifest, requirePlatform } from './manifest.js'
 import { asPullError, PullError } from './pull-error.js'
 import { fullName, isAllowed, type Reference } from './reference.js'
 import { type Client, fetchBlobs, fetchManifest } from './skopeo.js'
@@ -15,6 +15,8 @@ export interface Pull {
 }
 
 export interface PullerOptions extends Client {
+  /** Default: `ownPlatform`. */
+  platform?: string | undefined
   /** The value of $QUORATE_REGISTRIES. */
   allowed: string | undefined
   /** Called when the cache answers for a registry that does not. */
@@ -40,7 +42,7 @@ const shared = <T>(): ((key: string, work: () => Promise<T>) => Promise<T>) => {
  * answer, the cache decides. It throws a PullError.
  */
 export const openPuller = (options: PullerOptions): ((reference: Reference) => Promise<Pull>) => {
-  const { folder } = options
+  const { folder, platform } = options
   const [oneLookup, oneDownload] = [shared<Pull>(), shared<void>()]
 
   const manifestOf = async (reference: Reference): Promise<Manifest> => {
@@ -62,11 +64,11 @@ export const openPuller = (options: PullerOptions): ((reference: Reference) => P
         options.onProgress?.(unfinished + sum(await sizes().catch(() => [])), sum(blobs.map(({ size }) => size))),
       )
     }
-    if (blobs[0]?.mediaType?.endsWith('json')) requireOwnPlatform(await readFile(blobPath(folder, blobs[0].digest)))
+    if (blobs[0]?.mediaType?.endsWith('json')) requirePlatform(await readFile(blobPath(folder, blobs[0].digest)), platform)
   }
 
   const fromRegistry = async (reference: Reference): Promise<Pull> => {
-    const image = await followIndexes(await manifestOf(reference), ({ digest }) => manifestOf({ ...reference, digest }))
+    const image = await followIndexes(await manifestOf(reference), ({ digest }) => manifestOf({ ...reference, digest }), platform)
     const own = { ...reference, digest: (image.manifests.at(-1) ?? image.top).digest }
     // The tag moves last, so that it always names a complete image.
     const complete = oneDownload(own.digest, () => download(own, image))
@@ -80,7 +82,7 @@ export const openPuller = (options: PullerOptions): ((reference: Reference) => P
   return async (reference) => {
     const { registry } = reference
     if (!isAllowed(registry, options.allowed)) throw new PullError('refused', `QUORATE_REGISTRIES does not allow ${registry}`)
-    const cached = reference.digest ? undefined : await cachedImage(folder, reference)
+    const cached = reference.digest ? undefined : await cachedImage(folder, reference, platform)
     const fresh = oneLookup(fullName(reference), () => fromRegistry(reference))
     const late = async (): Promise<never> => {
       await sleep(patienceMs, undefined, { ref: false })

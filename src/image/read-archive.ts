@@ -8,7 +8,7 @@ import { createGunzip } from 'node:zlib'
 import { sha256 } from '../base/sha256.js'
 import { readTar } from '../bundle/tar-read.js'
 import { blobPath, readImage, sizeAt, writeBlob } from './blobs.js'
-import { type Descriptor, type Image, largestManifest, manifestType, parseManifest, requireOwnPlatform } from './manifest.js'
+import { type Descriptor, type Image, largestManifest, manifestType, parseManifest, requirePlatform } from './manifest.js'
 import { isDigest, normalName } from './reference.js'
 
 /** An image in an archive. It has several entries if it has several names. */
@@ -20,6 +20,8 @@ export interface ArchiveEntry {
 }
 
 export interface ReadOptions {
+  /** Default: `ownPlatform`. */
+  platform?: string | undefined
   signal?: AbortSignal
   onProgress?(bytes: number): void
 }
@@ -115,8 +117,8 @@ export const readArchive = async (archive: string, folder: string, options: Read
   const content = contentOf(archive, compression === 'gzip', options)
   const files = await unpack(content, folder).finally(() => content.destroy())
   const read = async (digest: string): Promise<Image> => {
-    const image = await readImage(folder, digest)
-    requireOwnPlatform(await smallFile(folder, image.blobs[0]?.digest, 'the configuration'))
+    const image = await readImage(folder, digest, options.platform)
+    requirePlatform(await smallFile(folder, image.blobs[0]?.digest, 'the configuration'), options.platform)
     return image
   }
   if (files.has('index.json')) {

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { open, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { reasonOf } from '../base/reason.js'
@@ -33,18 +34,20 @@ const skopeo = async (client: Client, scratch: string, command: Command, referen
   const login = await loginFor(reference, process.env, client.prefix).catch((error: unknown) => {
     withoutLogin = reasonOf(error)
   })
-  // The file has no name while it contains the password, so a killed process leaves nothing.
+  // With /proc, the file has no name while it contains the password, so a killed process leaves nothing.
   const logins = await open(join(scratch, 'auth.json'), 'wx', 0o600)
   try {
-    await rm(join(scratch, 'auth.json'))
+    const nameless = `/proc/${process.pid}/fd/${logins.fd}`
+    const authFile = existsSync(nameless) ? nameless : join(scratch, 'auth.json')
+    if (authFile === nameless) await rm(join(scratch, 'auth.json'))
     await logins.writeFile(JSON.stringify({ auths: { [registry]: login } }))
     const flag = command === 'copy' ? '--src-' : '--'
     const flags = [
-      ...(login ? [`${flag}authfile=/proc/${process.pid}/fd/${logins.fd}`] : withoutLogin ? [`${flag}no-creds`] : []),
+      ...(login ? [`${flag}authfile=${authFile}`] : withoutLogin ? [`${flag}no-creds`] : []),
       // Like Docker and containerd, accept plain HTTP on loopback.
       ...(isLoopback(registry) ? [`${flag}tls-verify=false`] : []),
     ]
-    const argv = contained(['env', ...client.prefix, 'skopeo', command, ...flags, `docker://${fullName(reference)}`, ...more])
+    const argv = contained(['/usr/bin/env', ...client.prefix, 'skopeo', command, ...flags, `docker://${fullName(reference)}`, ...more])
     const timeoutMs = command === 'copy' ? downloadMs : manifestMs
     const result = await runProcess(argv, { timeoutMs, allowFailure: true, ...(client.signal ? { signal: client.signal } : {}) }).catch(
       (error: unknown) => {

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path'
 import { reasonOf } from '../base/reason.js'
 import type { Emit } from '../model/event.js'
 import { ProblemError, problemError } from '../model/problem.js'
+import { problemCodes } from '../model/problem-codes.js'
 import { blobPath } from './blobs.js'
 import { imageCache } from './cache.js'
 import { saveFromEngine } from './engines.js'
@@ -18,6 +19,8 @@ import { fullName, isAllowed, parseImageName, type Reference } from './reference
 export interface SourceOptions {
   /** The full name that the image gets instead of its own. */
   name?: string | undefined
+  /** Default: `ownPlatform`. */
+  platform?: string | undefined
   emit: Emit
   signal: AbortSignal
   onProgress(doneBytes: number, totalBytes: number): void
@@ -25,7 +28,11 @@ export interface SourceOptions {
 
 const fromArchive = async (source: string, path: string, folder: string, options: SourceOptions): Promise<NamedImage[]> => {
   const { size } = await stat(path)
-  const entries = await readArchive(path, folder, { signal: options.signal, onProgress: (bytes) => options.onProgress(bytes, size) })
+  const entries = await readArchive(path, folder, {
+    platform: options.platform,
+    signal: options.signal,
+    onProgress: (bytes) => options.onProgress(bytes, size),
+  })
   // Entries without a name beside named ones are attestations or signatures.
   const wanted = entries.some(({ name }) => name) ? entries.filter(({ name }) => name) : entries
   const found = new Map<string, NamedImage>()
@@ -45,18 +52,21 @@ const fromArchive = async (source: string, path: string, folder: string, options
     usable.add(entry.name)
   }
   // An archive can have an entry for each platform, with the same name.
-  if (wanted.some(({ name }) => !usable.has(name))) throw new OtherPlatform([...new Set(others.map(({ has }) => has))].join(', '))
+  if (wanted.some(({ name }) => !usable.has(name)))
+    throw new OtherPlatform([...new Set(others.map(({ has }) => has))].join(', '), options.platform ?? ownPlatform())
   if (found.size === 0) throw new Error('it contains no image')
   return [...found.values()]
 }
 
 const fromRegistry = async (reference: Reference, folder: string, options: SourceOptions): Promise<NamedImage[]> => {
-  const { emit, signal, onProgress } = options
+  const { emit, signal, onProgress, platform } = options
   const allowed = process.env.QUORATE_REGISTRIES
   if (isAllowed(reference.registry, allowed)) await installClient(emit)
   const onOffline = (name: string, reason: string): void =>
     emit({ type: 'note', level: 'warning', text: `${reason}; using ${name} from the cache` })
-  const { image, complete } = await openPuller({ folder: imageCache(), prefix: [], signal, allowed, onOffline, onProgress })(reference)
+  const { image, complete } = await openPuller({ folder: imageCache(), prefix: [], platform, signal, allowed, onOffline, onProgress })(
+    reference,
+  )
   await complete
   for (const { digest } of partsOf(image)) {
     await mkdir(dirname(blobPath(folder, digest)), { recursive: true })
@@ -85,7 +95,7 @@ const asProblem = (source: string, error: unknown): ProblemError => {
   if (error instanceof ProblemError) return error
   const [cause, reason] = [{ cause: error }, reasonOf(error)]
   const other = [error, (error as Error).cause].find((one) => one instanceof OtherPlatform)
-  if (other) return problemError('image-for-other-processor', { source, has: other.has, needs: ownPlatform() }, cause)
+  if (other) return problemError('image-for-other-processor', { source, has: other.has, needs: other.needs }, cause)
   if (error instanceof PullError) return problemError('image-not-pulled', { source, reason }, cause)
   const isFull = ['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '')
   if (isFull) return problemError('disk-full', { command: `read ${source}`, said: reason }, cause)
@@ -104,4 +114,35 @@ export const readSource = async (source: string, folder: string, options: Source
     options.signal.throwIfAborted()
     throw asProblem(source, error)
   }
+}
+
+/**
+ * Like `readSource`, for nodes of several platforms: an image has an entry for each platform that the source has. `onLacking` gets the error
+ * for a platform that it lacks, if it has another one.
+ */
+export const readForPlatforms = async (
+  source: string,
+  folder: string,
+  platforms: readonly string[],
+  { onLacking, ...options }: SourceOptions & { onLacking(error: ProblemError): void },
+): Promise<NamedImage[]> => {
+  const found: NamedImage[] = []
+  const lacking: ProblemError[] = []
+  for (const platform of platforms) {
+    try {
+      const images = await readSource(source, folder, { ...options, platform })
+      // A name has one digest on all nodes.
+      const isOther = ({ name, image }: NamedImage): boolean =>
+        found.some((one) => one.name === name && one.image.top.digest !== image.top.digest)
+      const other = images.find(isOther)
+      if (other) throw problemError('image-name-ambiguous', { source, name: other.name })
+      found.push(...images.map((one) => ({ ...one, platform })))
+    } catch (error) {
+      if (!(error instanceof ProblemError) || error.problem.code !== problemCodes['image-for-other-processor']) throw error
+      lacking.push(error)
+    }
+  }
+  if (found.length === 0) throw lacking[0]
+  for (const error of lacking) onLacking(error)
+  return found
 }

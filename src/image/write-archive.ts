@@ -10,8 +10,8 @@ import { descriptorOf, indexType, partsOf } from './manifest.js'
 import { nameByDigest } from './reference.js'
 
 /** Writes a loaded image as an OCI archive for `ctr images import`. It also gets the name by which pods ask for its digest. */
-const writeArchive = async (path: string, folder: string, { name, digest }: LoadedImage): Promise<void> => {
-  const image = await readImage(folder, digest).catch((error: unknown) => {
+const writeArchive = async (path: string, folder: string, { name, digest }: LoadedImage, platform?: string): Promise<void> => {
+  const image = await readImage(folder, digest, platform).catch((error: unknown) => {
     throw problemError('image-store-damaged', { folder, reason: `${name}: ${reasonOf(error)}` }, { cause: error })
   })
   await removeAbandoned(join(folder, 'archive'))
@@ -35,10 +35,15 @@ const writeArchive = async (path: string, folder: string, { name, digest }: Load
 const archives = new Map<string, { path: string; written: Promise<void>; users: number }>()
 
 /** Provides a loaded image as a file. Nodes that need it at the same time share the file. Throws image-store-damaged. */
-export const withArchive = async (folder: string, image: LoadedImage, work: (path: string) => Promise<void>): Promise<void> => {
-  const key = `${folder} ${image.name} ${image.digest}`
+export const withArchive = async (
+  folder: string,
+  image: LoadedImage,
+  work: (path: string) => Promise<void>,
+  platform?: string,
+): Promise<void> => {
+  const key = `${folder} ${image.name} ${image.digest} ${platform}`
   const path = besideOf(join(folder, 'archive'))
-  const own = archives.get(key) ?? { path, written: writeArchive(path, folder, image), users: 0 }
+  const own = archives.get(key) ?? { path, written: writeArchive(path, folder, image, platform), users: 0 }
   archives.set(key, own)
   own.users++
   try {

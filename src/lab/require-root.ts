@@ -1,6 +1,8 @@
+import { isLinux } from '../base/processor.js'
 import { problemError } from '../model/problem.js'
 
-/** Throws root-required without root. */
+/** Throws linux-required and root-required. */
 export const requireRoot = (): void => {
+  if (!isLinux()) throw problemError('linux-required', { what: 'a lab' })
   if (process.getuid?.() !== 0) throw problemError('root-required')
 }

@@ -2,12 +2,13 @@ import { existsSync, lstatSync, mkdirSync, statSync } from 'node:fs'
 import { readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { isLinux } from '../base/processor.js'
 import { sha256 } from '../base/sha256.js'
 import { problemError } from '../model/problem.js'
 import { runProcess } from './process.js'
 
 /** ssh adds up to 56 characters to the folder, for the names of sockets and of their temporary files. */
-const longestDir = 107 - 56
+const longestDir = (isLinux() ? 107 : 103) - 56
 
 /** The user's folder for sockets. After `su`, the variable still names that of another user. */
 const runtimeDir = (uid: number): string => {
@@ -18,7 +19,7 @@ const runtimeDir = (uid: number): string => {
 
 /**
  * Folder with the sockets of a cluster's shared SSH connections. Its path is short, because a socket path is limited to 107 characters
- * (unix(7)).
+ * (unix(7)), and to 103 on macOS.
  */
 export const controlDirOf = (cluster: string): string => {
   const uid = process.getuid?.() ?? 0

@@ -1,24 +1,34 @@
-import { readFileSync, readlinkSync } from 'node:fs'
+import { randomUUID } from 'node:crypto'
+import { existsSync, readFileSync, readlinkSync } from 'node:fs'
 import { connect, createServer, type Server } from 'node:net'
+import { hostname, tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createFile } from '../base/atomic-file.js'
+import { isLinux } from '../base/processor.js'
 import { sha256 } from '../base/sha256.js'
+import { isFileLockHeld, tryFileLock } from './file-lock.js'
 
 export interface ProcessLock {
   release(): Promise<void>
 }
 
-const socketOf = (key: string): string => `\0quorate-lock-${sha256(key).slice(0, 40)}`
+const nameOf = (key: string): string => `quorate-lock-${sha256(key).slice(0, 40)}`
+const socketOf = (key: string): string => `\0${nameOf(key)}`
 
 /**
  * A lock that exists exactly as long as its process: a listening socket with an abstract name (unix(7)). Binding it is atomic, and the
  * kernel releases it when the process dies for any reason, so there are no stale locks. Undefined if another process holds it.
  */
 export const tryProcessLock = async (key: string): Promise<ProcessLock | undefined> => {
+  if (!isLinux()) return tryFileLock(nameOf(key)).then((release) => release && { release })
   const server = await bind(socketOf(key))
   return server && { release: () => new Promise<void>((done) => server.close(() => done())) }
 }
 
 /** Whether a process holds the lock. It does not take the lock, so it never makes another command fail. */
-export const isProcessLockHeld = (key: string): Promise<boolean> =>
+export const isProcessLockHeld = (key: string): Promise<boolean> => (isLinux() ? isListening(key) : isFileLockHeld(nameOf(key)))
+
+const isListening = (key: string): Promise<boolean> =>
   new Promise((done) => {
     const socket = connect(socketOf(key), () => {
       socket.destroy()
@@ -28,9 +38,18 @@ export const isProcessLockHeld = (key: string): Promise<boolean> =>
     socket.on('error', (error: NodeJS.ErrnoException) => done(error.code !== 'ECONNREFUSED'))
   })
 
-/** Identifies such a lock among those of all computers, until a restart. The kernel keeps the names per network namespace. */
-export const processLockId = (key: string): string =>
-  sha256([readFileSync('/proc/sys/kernel/random/boot_id', 'utf8'), readlinkSync('/proc/self/ns/net'), key].join()).slice(0, 40)
+const bootId = '/proc/sys/kernel/random/boot_id'
+
+/** What shares locks with this process, at least until a restart. Linux keeps the names per network namespace. */
+const scopeOfLocks = async (): Promise<string[]> => {
+  if (existsSync(bootId)) return [readFileSync(bootId, 'utf8'), readlinkSync('/proc/self/ns/net')]
+  const path = join(tmpdir(), `quorate-computer-${process.getuid?.()}`)
+  await createFile(path, randomUUID())
+  return [hostname(), readFileSync(path, 'utf8')]
+}
+
+/** Identifies such a lock among those of all computers. */
+export const processLockId = async (key: string): Promise<string> => sha256([...(await scopeOfLocks()), key].join()).slice(0, 40)
 
 const bind = (name: string): Promise<Server | undefined> =>
   new Promise((done, reject) => {

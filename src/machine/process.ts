@@ -14,17 +14,30 @@ export const shellQuote = (word: string): string => (plain.test(word) ? word : `
 /** Formats a command line so that it can be pasted into a shell. */
 export const pasteable = (argv: readonly string[]): string => argv.map(shellQuote).join(' ')
 
+export interface ProcessOptions extends RunOptions {
+  /** Return the exit status 127 instead of throwing if the program does not start. */
+  allowMissing?: boolean
+  cwd?: string
+  /** Changes of the environment. Undefined removes a variable. */
+  env?: Readonly<Record<string, string | undefined>>
+}
+
 /**
  * Runs a program on this computer in its own process group, which is ended as a whole. Throws command-failed for an exit status other than
  * 0 (unless allowed), command-timed-out at the deadline, and the signal's reason on abort.
  */
-export const runProcess = (argv: readonly [string, ...string[]], options: RunOptions = {}): Promise<CommandResult> => {
-  const { timeoutMs = 60_000, signal } = options
+export const runProcess = (argv: readonly [string, ...string[]], options: ProcessOptions = {}): Promise<CommandResult> => {
+  const { timeoutMs = 60_000, signal, cwd, env } = options
   const shown = pasteable(argv).slice(0, 300)
   const startedMs = performance.now()
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted()
-    const child = spawn(argv[0], argv.slice(1), { stdio: ['pipe', 'pipe', 'pipe'], detached: true })
+    const child = spawn(argv[0], argv.slice(1), {
+      stdio: ['pipe', 'pipe', 'pipe'],
+      detached: true,
+      cwd,
+      env: env && { ...process.env, ...env },
+    })
     const forget = endWithUs(child)
     let failure: unknown
     let grace: NodeJS.Timeout | undefined
@@ -58,7 +71,10 @@ export const runProcess = (argv: readonly [string, ...string[]], options: RunOpt
 
     child.on('error', (error) => {
       settle()
-      reject(failure ?? problemError('command-failed', { command: shown, exit: 127, stderr: error.message }, { cause: error }))
+      // As a shell reports a program that it does not find.
+      const result = { exit: 127, stdout: '', stderr: error.message, ms: performance.now() - startedMs }
+      if (failure === undefined && options.allowMissing) resolve(result)
+      else reject(failure ?? problemError('command-failed', { command: shown, exit: 127, stderr: error.message }, { cause: error }))
     })
     // After a timeout or an abort, do not wait for the output: another process may keep it open, for example the master of a shared SSH
     // connection.

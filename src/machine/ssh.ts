@@ -1,3 +1,5 @@
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -11,7 +13,7 @@ import { nameOfScript } from './guest-script.js'
 import { loginEnvironment } from './login-environment.js'
 import type { CommandResult, Machine, RunOptions } from './machine.js'
 import { commandError, pasteable, runProcess, shellQuote } from './process.js'
-import { onlyAt, otherHostMark, remoteCommand, scriptOnInput } from './remote-command.js'
+import { asRoot, onlyAt, otherHostMark, remoteCommand, scriptOnInput, streamedCommand } from './remote-command.js'
 import { ConnectionLost, NotStarted, SharedConnection } from './shared-connection.js'
 import { Slots } from './slots.js'
 import { connectionError, isConnectionError, isTurnedAway, needsSudo, sshFailed } from './ssh-errors.js'
@@ -103,6 +105,18 @@ export class SshMachine implements Machine {
       await uploadOver(this.argv(), login, localPath, remotePath, options)
     }
     await this.#slots.use(() => this.#throughGate(copy), options.signal)
+  }
+
+  /** Starts shell text as root, for as long as the caller wants. It is visible in process lists, so it must not contain secrets. */
+  async stream(script: string): Promise<{ child: ChildProcessWithoutNullStreams; output: AsyncGenerator<Buffer> }> {
+    await this.exec(['true'])
+    const { line, after } = streamedCommand(script)
+    const [program, ...words] = this.argv()
+    const child = spawn(program, [...words, `${asRoot((await this.login()).user)}${line}`])
+    // The end of its output shows that the command has ended.
+    child.stdin.on('error', () => undefined)
+    await once(child, 'spawn')
+    return { child, output: after(child.stdout) }
   }
 
   /**

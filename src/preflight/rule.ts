@@ -8,8 +8,6 @@ export interface Subject {
   cluster: Cluster
   machine: MachineSpec
   facts: HostFacts
-  /** Architecture of the programs that would be installed. */
-  processor: string
   allowUntestedOs: boolean
 }
 

@@ -1,5 +1,5 @@
-import { existsSync } from 'node:fs'
 import { hostname } from 'node:os'
+import { isRunning } from '../base/is-running.js'
 import { reasonOf } from '../base/reason.js'
 import { until } from '../base/until.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
@@ -16,7 +16,7 @@ const pathOf = (name: string): string => `/api/v1/namespaces/${name}`
 /** Whether the process ended without removing its namespace. Unknown for processes on other computers. */
 const isLeft = (usedBy: string | undefined): boolean => {
   const pid = Number(usedBy?.split('.').at(-1))
-  return usedBy === user(pid) && !existsSync(`/proc/${pid}`)
+  return usedBy === user(pid) && !isRunning(pid)
 }
 
 /** Removes the namespaces of measurements that were killed on this computer. Returns their names. */

@@ -1,4 +1,4 @@
-import { ownProcessor } from '../base/processor.js'
+import { supportedProcessors } from '../base/processor.js'
 import { sha256 } from '../base/sha256.js'
 import { digestsWithSameBuilds } from '../bundle/same-builds.js'
 import { guestScript } from '../machine/guest-script.js'
@@ -26,7 +26,7 @@ export const uploadStamp = `${uploadDir}/bundle`
  * `etcd` = the programs of etcd, `none` = only Debian packages. Each part includes those after it.
  */
 export type BundlePart = 'control-plane' | 'worker' | 'etcd' | 'none'
-const parts: readonly BundlePart[] = ['control-plane', 'worker', 'etcd', 'none']
+export const parts: readonly BundlePart[] = ['control-plane', 'worker', 'etcd', 'none']
 
 export const bundlePartOf = ({ roles }: MachineSpec): BundlePart => {
   if (roles.includes('control-plane')) return 'control-plane'
@@ -80,8 +80,9 @@ export const uploadPrograms: StepWork = {
     if (missing.length > 0) return { state: 'todo', reason: `${missing.join(' and ')} not installed` }
     if (facts.files[installingMark] !== undefined) return { state: 'todo', reason: 'an installation of Debian packages was interrupted' }
     if (isInstalled(ctx, machine, facts) || isEnough(ctx, machine, facts.files[uploadStamp])) return { state: 'done' }
-    const [has, needs] = [facts.processor, ownProcessor()]
-    if (has && has !== needs) return { state: 'blocked', problem: problem('processor-type-differs', { has, needs }, { machine }) }
+    const [has, needs] = [facts.processor, supportedProcessors.join(' or ')]
+    if (has && !supportedProcessors.includes(has))
+      return { state: 'blocked', problem: problem('processor-type-differs', { has, needs }, { machine }) }
     return { state: 'todo', reason: facts.files[stampPath('bundle')] ? 'another bundle is installed' : 'nothing is installed yet' }
   },
   run: async (ctx, machine) => {

@@ -7,6 +7,7 @@ import { shrinkSnapshot } from '../../src/backup/shrink.js'
 import { defaults } from '../../src/config/defaults.js'
 import { guestScript } from '../../src/machine/guest-script.js'
 import { runProcess } from '../../src/machine/process.js'
+import { onThisComputer } from '../../src/machine/workplace.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { verifyBackup } from '../../src/operate/commands/backup.js'
 import { openBackup } from '../../src/operate/commands/open-backup.js'
@@ -22,6 +23,7 @@ import { demo as literal } from '../demo.js'
 const demo = { ...literal, kubernetesVersion: defaults.kubernetesVersion }
 const binary = etcdBinary()
 const programs = dirname(binary ?? '')
+const withWorkplace = onThisComputer({ etcd: join(programs, 'etcd'), etcdutl: join(programs, 'etcdutl') })
 const root = mkdtempSync(join(tmpdir(), 'quorate-restored-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))
 const codeOf = (work) =>
@@ -71,7 +73,7 @@ describe.skipIf(!binary)('the snapshot of a real member that is full', () => {
     const before = await objects()
     await restore(cluster)
     await expect(cluster.client(0).put('new', 'x')).rejects.toMatchObject({ codeName: 'RESOURCE_EXHAUSTED' })
-    await shrinkSnapshot({ name: 'full', path, programs }, quota)
+    await shrinkSnapshot({ name: 'full', path, withWorkplace }, quota)
     await restore(cluster)
     for (let n = 0; n < 20; n++) await cluster.client(0).put('new', randomBytes(50_000))
     expect(await objects()).toEqual(before)
@@ -81,9 +83,9 @@ describe.skipIf(!binary)('the snapshot of a real member that is full', () => {
   it('is refused only if the objects leave no room without their free pages', async () => {
     const cluster = await full((n) => `/registry/${n}`)
     // Whether the free pages are enough differs between runs, so the first quota is certainly too small.
-    expect(await codeOf(shrinkSnapshot({ name: 'full', path, programs }, quota / 2))).toBe(problemCodes['snapshot-too-large'])
+    expect(await codeOf(shrinkSnapshot({ name: 'full', path, withWorkplace }, quota / 2))).toBe(problemCodes['snapshot-too-large'])
     expect(readdirSync(root)).toEqual(['full.db'])
-    const outcome = await codeOf(shrinkSnapshot({ name: 'full', path, programs }, quota))
+    const outcome = await codeOf(shrinkSnapshot({ name: 'full', path, withWorkplace }, quota))
     if (outcome === problemCodes['snapshot-too-large']) return
     expect(outcome).toBe('no error')
     await restore(cluster)

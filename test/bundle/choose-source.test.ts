@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { ownProcessor } from '../../src/base/processor.js'
 import { chooseSources } from '../../src/bundle/choose-source.js'
 import type { ReleasePin } from '../../src/bundle/pins.js'
 import { releaseServer, type Trouble } from './release-server.js'
@@ -10,7 +11,7 @@ const serve = async (trouble?: Trouble) => {
   server = await releaseServer({ '/dl.example/runc': Buffer.from('x') }, trouble)
   vi.stubEnv('QUORATE_RELEASES_URL', server.url)
 }
-const choose = () => chooseSources('auto', pins, () => undefined)
+const choose = () => chooseSources('auto', { releases: pins, processor: ownProcessor() }, () => undefined)
 
 beforeEach(() => serve())
 afterEach(async () => {

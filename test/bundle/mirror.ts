@@ -1,24 +1,37 @@
 import { cp, mkdir, readFile, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Bundle } from '../../src/bundle/bundle.js'
-import { pinsDir, type ReleasePin, readPins, select } from '../../src/bundle/pins.js'
+import { pinsDir, pinsOf, type ReleasePin } from '../../src/bundle/pins.js'
 import { parseReference } from '../../src/bundle/registry.js'
 import { filled } from '../../src/bundle/release-url.js'
 import { runProcess } from '../../src/machine/process.js'
+import { tarOf } from '../image/images.js'
 import { digestOf } from './release-server.js'
 
+type Mirrored = Pick<Bundle, 'kubernetesVersion' | 'processor' | 'binaries'> & { optional?: string[] }
+
+interface Options {
+  isCompressed: boolean
+  /** By the name of a release: the lowest layer of the image that it is or contains. */
+  bases?: Record<string, Buffer>
+}
+
+/** As `docker save` writes it. */
+const savedImage = (layer: Buffer) => tarOf({ 'a/layer.tar': layer, 'manifest.json': JSON.stringify([{ Layers: ['a/layer.tar'] }]) })
+
 const contentOf = async (
-  { name, unpack, programs }: ReleasePin,
-  { binaries }: Bundle,
+  { name, unpack, programs, base }: ReleasePin,
+  { binaries }: Mirrored,
   dir: string,
-  isCompressed: boolean,
-): Promise<Buffer> => {
+  { isCompressed, bases }: Options,
+) => {
   if (!unpack) return readFile(binaries[programs[0] ?? ''] ?? '')
   for (const program of programs) {
     const path = join(dir, name, filled(unpack, program))
     await mkdir(dirname(path), { recursive: true })
     await symlink(binaries[program] ?? '', path)
   }
+  if (base && bases?.[name]) await writeFile(join(dir, name, base), savedImage(bases[name]))
   const archive = join(dir, `${name}.tar`)
   await runProcess(['tar', isCompressed ? '-chzf' : '-chf', archive, '-C', join(dir, name), '.'], { timeoutMs: 600_000 })
   return readFile(archive)
@@ -28,22 +41,23 @@ const contentOf = async (
  * Packs the programs of a bundle in the formats of the official releases. Returns the files for `releaseServer`, and a copy of the pins with
  * their digests. Writes only below `dir`.
  */
-export const mirrorOf = async (bundle: Bundle, dir: string, { isCompressed }: { isCompressed: boolean }) => {
+export const mirrorOf = async (bundle: Mirrored, dir: string, options: Options) => {
   const files: Record<string, Buffer> = {}
   const sums: string[] = []
-  for (const pin of select(await readPins(bundle.kubernetesVersion), {}).releases) {
-    const content = await contentOf(pin, bundle, join(dir, 'releases'), isCompressed)
-    const digest = `sha256:${digestOf(content)}`
+  for (const pin of (await pinsOf(bundle)).releases) {
+    const content = await contentOf(pin, bundle, join(dir, 'releases'), options)
     if (pin.image) {
       const { host, name } = parseReference(pin.image)
-      const manifest = Buffer.from(JSON.stringify({ layers: [{ digest, size: content.length }] }))
-      files[`/${host}/v2/${name}/blobs/${digest}`] = content
-      files[`/${host}/v2/${name}/manifests/sha256:${digestOf(manifest)}`] = manifest
-      sums.push(`${pin.image} sha256:${digestOf(manifest)}`)
+      const add = (kind: string, bytes: Buffer) => {
+        const digest = `sha256:${digestOf(bytes)}`
+        files[`/${host}/v2/${name}/${kind}/${digest}`] = bytes
+        return { digest, size: bytes.length }
+      }
+      const layers = [options.bases?.[pin.name] ?? [], content].flat().map((layer) => add('blobs', layer))
+      sums.push(`${pin.image} ${add('manifests', Buffer.from(JSON.stringify({ layers }))).digest}`)
     } else {
-      const url = filled(pin.url ?? '', '')
-      files[url.replace('https:/', '')] = content
-      sums.push(`${url} ${digest}`)
+      files[pin.url.replace('https:/', '')] = content
+      sums.push(`${pin.url} sha256:${digestOf(content)}`)
     }
   }
   const pins = join(dir, 'pins')

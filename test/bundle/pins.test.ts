@@ -18,15 +18,13 @@ import { corednsObjects } from '../../src/render/coredns.js'
 import { renderEtcdPatch } from '../../src/render/kubeadm.js'
 import { stacked } from '../render/clusters.js'
 
-const compiledOnly = ['metrics-server', 'local-path-provisioner', 'kube-network-policies']
-
 describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
   const pins = select(await readPins(version), { optional: optionalNames.filter((name) => !name.startsWith('etcd-')) })
   const built = pins.modules.flatMap((m) => m.programs.map((p) => p.as))
 
   it('contain each program once, and the same ones for both sources', () => {
     expect(new Set(built).size).toBe(built.length)
-    expect(pins.releases.flatMap((r) => r.programs).sort()).toEqual(built.filter((name) => !compiledOnly.includes(name)).sort())
+    expect(pins.releases.flatMap((r) => r.programs).sort()).toEqual([...built, 'pause'].sort())
   })
 
   it('include everything that is installed or part of an image', () => {
@@ -117,15 +115,17 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
 
   it('contain the version in the address of a release', () => {
     const versions = Object.fromEntries(pins.modules.flatMap((m) => m.programs.map((p) => [p.as, p.version])))
-    for (const { programs, url, image } of pins.releases) for (const program of programs) expect(url ?? image).toContain(versions[program])
+    for (const { programs, url, image } of pins.releases)
+      for (const program of programs)
+        expect(url ?? image).toContain(versions[program] ?? pins.images.find((one) => one.program === program).reference)
   })
 
   it('contain the digest of every release, for both architectures', async () => {
-    const sums = await readFile(join(pinsDir, 'releases.sum'), 'utf8')
-    for (const { url, image, digest } of pins.releases) {
-      expect(digest).toMatch(/^sha(256:[0-9a-f]{64}|512:[0-9a-f]{128})$/)
-      for (const arch of ['amd64', 'arm64']) expect(sums).toContain(`${url ?? image} sha`.replaceAll('{arch}', arch))
-    }
+    for (const processor of ['amd64', 'arm64'])
+      for (const { url, digest } of (await readPins(version, pinsDir, processor)).releases) {
+        expect(digest).toMatch(/^sha(256:[0-9a-f]{64}|512:[0-9a-f]{128})$/)
+        expect(url ?? processor).toContain(processor)
+      }
   })
 
   it('use the same version of Kubernetes for all its images', () => {
@@ -137,8 +137,7 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
 
 describe('addresses of releases', () => {
   it('are filled in, with and without a mirror', () => {
-    const arch = process.arch === 'x64' ? 'amd64' : process.arch
-    expect(filled('https://x.example/{arch}/{program}.{arch}', 'etcd')).toBe(`https://x.example/${arch}/etcd.${arch}`)
+    expect(filled('bin/{program}', 'etcd')).toBe('bin/etcd')
     vi.stubEnv('QUORATE_RELEASES_URL', undefined)
     onTestFinished(() => void vi.unstubAllEnvs())
     expect(mirrored('https://x.example/a', undefined)).toBe('https://x.example/a')

@@ -42,15 +42,15 @@ const index = json({
 
 const plain: ReleasePin = {
   name: 'runc',
-  url: 'https://dl.example/bin/runc.{arch}',
+  url: `https://dl.example/bin/runc.${arch}`,
   digest: `sha256:${digestOf(program('runc'))}`,
   programs: ['runc'],
 }
 const archived: ReleasePin = {
   name: 'etcd',
-  url: 'https://hub.example/etcd-{arch}.tar.gz',
+  url: `https://hub.example/etcd-${arch}.tar.gz`,
   digest: `sha512:${createHash('sha512').update(etcdArchive).digest('hex')}`,
-  unpack: 'etcd-{arch}/{program}',
+  unpack: `etcd-${arch}/{program}`,
   programs: ['etcd', 'etcdctl'],
 }
 const imaged: ReleasePin = {

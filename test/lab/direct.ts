@@ -12,5 +12,9 @@ export const sshCommand = async (state: string, file: string, machine: string): 
 
 export const kubectlCommand = async (state: string, file: string): Promise<string[]> => {
   const cluster = await loadOrDefault(file, () => {})
-  return ['env', `KUBECONFIG=${stateOf(cluster.name, 'lab', state).kubeconfig}`, await kubectlFor(cluster)]
+  return [
+    'env',
+    `KUBECONFIG=${stateOf(cluster.name, 'lab', state).kubeconfig}`,
+    await kubectlFor(cluster, { emit: () => {}, signal: new AbortController().signal }),
+  ]
 }

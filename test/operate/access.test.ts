@@ -39,11 +39,13 @@ it('uses the installed kubectl if this computer has no bundle, and only in a ver
   const cluster = defaultCluster()
   vi.stubEnv('QUORATE_CACHE', join(root, 'empty'))
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`)
+  vi.stubEnv('QUORATE_RELEASES_URL', 'http://127.0.0.1:1')
+  const quiet = { emit: () => {}, signal: new AbortController().signal }
   const install = (minor: number): void =>
     writeFileSync(join(root, 'kubectl'), `#!/bin/sh\necho '{"clientVersion": {"gitVersion": "v1.${minor}.0"}}'\n`, { mode: 0o755 })
   const { minor } = parseVersion(cluster.kubernetesVersion)
   install(minor - 1)
-  expect(await kubectlFor(cluster)).toBe('kubectl')
+  expect(await kubectlFor(cluster, quiet)).toBe('kubectl')
   install(minor - 2)
-  await expect(kubectlFor(cluster)).rejects.toMatchObject({ problem: { data: { version: cluster.kubernetesVersion } } })
+  await expect(kubectlFor(cluster, quiet)).rejects.toMatchObject({ problem: { data: { version: cluster.kubernetesVersion } } })
 })

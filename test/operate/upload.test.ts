@@ -5,6 +5,7 @@ import { afterAll, expect, it } from 'vitest'
 import type { Bundle } from '../../src/bundle/ensure.js'
 import { defaultCluster } from '../../src/config/init.js'
 import { fakeFleet } from '../../src/machine/fake.js'
+import { bundlesOf } from '../../src/operate/reconcile/bundles.js'
 import { hostedUploader, uploader, uploadImages, uploadPrograms } from '../../src/operate/reconcile/upload.js'
 import { uploadDir, uploadStamp } from '../../src/steps/programs.js'
 
@@ -102,14 +103,16 @@ it('replaces only programs with another version', async () => {
   expect(sent).toEqual(['Debian packages', 'containerd'])
 })
 
-it('sends nothing to a machine with another type of processor', async () => {
+it('has no bundle for a machine with an unsupported type of processor', async () => {
   const { machines } = defaultCluster()
   const fleet = fakeFleet(machines, (script) => (script === 'uname -m' ? { stdout: 'riscv64\n' } : {}))
-  const machine = fleet.machine('w-1')
-  const refused = { problem: { code: 'Q4202', machine: 'w-1', data: { has: 'riscv64' } } }
-  await expect(uploadPrograms(machine, bundle, ['kubelet'])).rejects.toMatchObject(refused)
-  await expect(uploadImages(machine, bundle, ['coredns'])).rejects.toMatchObject(refused)
-  expect(fleet.fakes.get('w-1')?.scripts).toEqual(['uname -m', 'uname -m'])
+  const bundles = bundlesOf(
+    { cluster: defaultCluster(), fleet: { ...fleet, isLab: false } },
+    { emit: () => {}, signal: undefined, source: 'auto' },
+  )
+  await expect(bundles.for(fleet.machine('w-1'))).rejects.toMatchObject({
+    problem: { code: 'Q4202', machine: 'w-1', data: { has: 'riscv64' } },
+  })
 })
 
 it('sends single programs and images, and later only what else differs', async () => {

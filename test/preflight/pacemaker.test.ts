@@ -41,7 +41,7 @@ it.each([
   ['listens 0.0.0.0:5405 dnsmasq', []],
   ['active corosync.service\nactive pacemaker.service\nconfig /etc/corosync/corosync.conf\nlistens-udp 127.0.0.1:5405 corosync\nidle', []],
 ])('judges a balancer with %j', (text, codes) => {
-  const subject = { cluster, machine: lb, facts: factsOf(text), processor: 'amd64', allowUntestedOs: false }
+  const subject = { cluster, machine: lb, facts: factsOf(text), allowUntestedOs: false }
   expect([ports, services].flatMap((rule) => rule(subject)).map(({ code }) => code)).toEqual(codes)
 })
 

@@ -42,7 +42,7 @@ const named = (problems: readonly Problem[]): string[] =>
 const found = (more: string | Partial<HostFacts>, machine = cp): string[] => {
   if (!machine) throw new Error('no such machine')
   const facts = typeof more === 'string' ? factsOf(machine.address, more) : { ...factsOf(machine.address), ...more }
-  return named(rules.flatMap((rule) => rule({ cluster, machine, facts, processor: 'amd64', allowUntestedOs: false })))
+  return named(rules.flatMap((rule) => rule({ cluster, machine, facts, allowUntestedOs: false })))
 }
 
 it('parses the facts of a host', () => {
@@ -76,7 +76,7 @@ it('measures each disk on which quorate and Kubernetes write', () => {
       return freeMiB === undefined ? [] : [{ folder, freeBytes: freeMiB * 1024 ** 2, disk: mount, mount }]
     })
     const facts = { ...factsOf(cp.address), spaces }
-    return disk({ cluster, machine: cp, facts, processor: 'amd64', allowUntestedOs: false }).map(({ data }) => data)
+    return disk({ cluster, machine: cp, facts, allowUntestedOs: false }).map(({ data }) => data)
   }
   expect(missing({ '/': 4095 })).toEqual([{ folder: '/', freeMiB: 4095, needMiB: 4096 }])
   expect(missing({ '/': 4096 })).toEqual([])
@@ -93,7 +93,8 @@ const cases: [Partial<HostFacts> | string, string[]][] = [
   [{ os: { ...debian, version: '11' } }, ['operating-system-unsupported']],
   [{ os: { id: 'rocky', version: '9.4', name: 'Rocky Linux' } }, ['operating-system-unsupported']],
   [{ os: { id: 'ubuntu', version: '24.04', name: 'Ubuntu' } }, []],
-  [{ processor: 'arm64' }, ['processor-type-differs']],
+  [{ processor: 'arm64' }, []],
+  [{ processor: 'riscv64' }, ['processor-type-differs']],
   [{ kernel: '5.10.0-30-amd64' }, ['kernel-too-old']],
   [{ missingModules: ['br_netfilter'] }, ['kernel-module-missing']],
   [{ missingModules: ['br_netfilter'], container: 'lxc' }, []],
@@ -129,7 +130,7 @@ it('find a program on the ports of MetalLB only if the cluster has it', () => {
   const swarm = factsOf(worker.address, 'listens *:7946 dockerd\n')
   const check = (loadBalancer: Cluster['loadBalancer']): string[] => {
     const subject = { cluster: { ...cluster, ...(loadBalancer ? { loadBalancer } : {}) }, machine: worker, facts: swarm }
-    return named(rules.flatMap((rule) => rule({ ...subject, processor: 'amd64', allowUntestedOs: false })))
+    return named(rules.flatMap((rule) => rule({ ...subject, allowUntestedOs: false })))
   }
   expect([check(undefined), check({ addressPool: ['10.99.0.200-10.99.0.210'] })]).toEqual([[], ['port-in-use']])
 })

@@ -82,7 +82,7 @@ it.skipIf(!bundle)('the bundle of the last release gets the new tags, and keeps 
   vi.stubEnv('QUORATE_RELEASES_URL', 'http://127.0.0.1:1')
   const wanted = { kubernetesVersion: defaults.kubernetesVersion, source: 'auto', forLab: false, neededBytes: 0 } as const
   const { bundle: next, made } = await prepareBundle({ ...wanted, cache, emit: () => {} }).finally(() => vi.unstubAllEnvs())
-  expect([made, next.digest, next.binaries]).toEqual([1, bundle.digest, binaries])
+  expect([made, next.digest, next.binaries]).toEqual([2, bundle.digest, binaries])
   const contents = ({ images }) => images.map(({ reference, digest }) => `${reference} ${digest}`)
   expect(contents(next)).toEqual(contents(bundle))
 })

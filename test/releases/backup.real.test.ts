@@ -9,6 +9,7 @@ import { releasesRecord } from '../../src/features/addons/steps/releases.js'
 import { reconcileBuiltIn, reconcileManifests } from '../../src/features/addons/steps/sets.js'
 import { encryptionName, parseEncryption, renderEncryptionConfig } from '../../src/features/encryption/render.js'
 import { runProcess } from '../../src/machine/process.js'
+import { onThisComputer } from '../../src/machine/workplace.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import type { Effects } from '../../src/model/plan.js'
 import { clusterIn } from '../../src/operate/state/saved-cluster.js'
@@ -22,15 +23,16 @@ import { backupOf, filesIn, fixture, unpackTo } from './fixtures.js'
 const [etcd, apiServer] = [etcdBinary(), apiServerBinary()]
 
 describe.skipIf(!etcd || !apiServer)('the backup of feb05c69, in a real etcd and API server', () => {
+  const etcdutl = join(dirname(etcd ?? ''), 'etcdutl')
   let root: string
   let saved: Unpacked
   let store: EtcdCluster
   let server: ApiServer
-  const snapshot = () => ({ name: 'backup', path: join(root, 'etcd.db'), programs: dirname(etcd) })
+  const snapshot = () => ({ name: 'backup', path: join(root, 'etcd.db'), withWorkplace: onThisComputer({ etcd, etcdutl }) })
 
   beforeAll(async () => {
     root = unpackTo(mkdtempSync(join(tmpdir(), 'quorate-released-')), fixture('feb05c69/lab.tar.gz'))
-    const { name, path, programs } = snapshot()
+    const { name, path } = snapshot()
     saved = await unpack(createReadStream(backupOf('feb05c69')), await decrypterFor({}, root), { name, snapshotPath: path })
     // Only the backup may supply the keys of Secrets.
     rmSync(join(root, 'labs/recorded/cluster'), { recursive: true })
@@ -46,7 +48,7 @@ describe.skipIf(!etcd || !apiServer)('the backup of feb05c69, in a real etcd and
       `--initial-cluster=${member}=${peerUrl}`,
       `--initial-advertise-peer-urls=${peerUrl}`,
     ]
-    await runProcess([join(programs, 'etcdutl'), 'snapshot', 'restore', path, ...flags])
+    await runProcess([etcdutl, 'snapshot', 'restore', path, ...flags])
     store.restart(0)
 
     const config = join(root, 'encryption.yaml')

@@ -1,3 +1,4 @@
+import { runsHere } from '../../base/processor.js'
 import { openCache } from '../../bundle/cache.js'
 import { prepareBundle } from '../../bundle/ensure.js'
 import { exportBundle } from '../../bundle/export.js'
@@ -6,6 +7,7 @@ import { listBundle } from '../../bundle/list.js'
 import { pruneCache } from '../../bundle/prune.js'
 import { readyBundles } from '../../bundle/ready.js'
 import { verifyObjects } from '../../bundle/verify.js'
+import { processorOf } from '../../bundle/wanted.js'
 import { defaults } from '../../config/defaults.js'
 import { compareVersions } from '../../config/version-change.js'
 import { isPinned, knownVersions, kubernetesVersions } from '../../config/versions.js'
@@ -18,10 +20,16 @@ const verbs: BundleVerbs = {
   build: async ({ version: kubernetesVersion = defaults.kubernetesVersion, ...options }) => {
     const startedMs = performance.now()
     const cache = openCache()
-    const { made } = await prepareBundle({ ...options, kubernetesVersion, cache, forLab: process.getuid?.() === 0 })
-    return { path: cache.root, items: await listBundle(cache, kubernetesVersion), ms: performance.now() - startedMs, built: made }
+    const forLab = process.getuid?.() === 0 && runsHere(processorOf(options))
+    const { made } = await prepareBundle({ ...options, kubernetesVersion, cache, forLab })
+    return {
+      path: cache.root,
+      items: await listBundle(cache, kubernetesVersion, undefined, options.processor),
+      ms: performance.now() - startedMs,
+      built: made,
+    }
   },
-  list: (version = defaults.kubernetesVersion) => listBundle(openCache(), version),
+  list: (version = defaults.kubernetesVersion, processor) => listBundle(openCache(), version, undefined, processor),
   versions: async () => {
     const present = new Map((await readyBundles(openCache().root)).map(({ bundle }) => [bundle.kubernetesVersion, bundle]))
     return [...new Set([...knownVersions, ...present.keys()])].sort(compareVersions).map((version) => {

@@ -2,7 +2,7 @@ import { problemError } from '../../model/problem.js'
 import { defineCommand } from '../command.js'
 import { duration } from '../duration.js'
 import { outputFlag, printStructured } from '../output/format.js'
-import { versionArgument, versionGiven } from '../version-argument.js'
+import { processorFlag, versionArgument, versionGiven } from '../version-argument.js'
 
 export const bundleBuild = defineCommand({
   path: 'bundle build',
@@ -17,6 +17,7 @@ export const bundleBuild = defineCommand({
       choices: ['auto', 'modules', 'releases'],
       default: 'auto',
     },
+    processorFlag,
     { flags: '--from <folder>', about: 'Take the programs of Kubernetes from this folder, for a version that is not pinned' },
     {
       flags: '--with <add-on>',
@@ -31,6 +32,7 @@ export const bundleBuild = defineCommand({
     { run: 'quorate bundle build', why: 'before the first quorate up' },
     { run: 'quorate bundle build v1.37.3', why: 'before an upgrade to this version' },
     { run: 'quorate bundle build v1.34.3 --from ./kubernetes/bin', why: 'use your own build of Kubernetes' },
+    { run: 'quorate bundle build --processor arm64', why: 'for hosts of another type, before an export' },
     { run: 'quorate bundle build --source releases', why: 'download instead of compiling' },
   ],
   changes: 'The cache of this computer, and Debian packages that the build needs. No machine.',
@@ -47,6 +49,7 @@ export const bundleBuild = defineCommand({
       signal: context.signal,
       source,
       ...(version ? { version } : {}),
+      ...(given.flags.processor ? { processor: String(given.flags.processor) } : {}),
       ...(given.flags.with ? { optional } : {}),
       ...(from === undefined ? {} : { folder: String(from) }),
     }

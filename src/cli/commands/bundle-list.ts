@@ -1,6 +1,6 @@
 import { defineCommand } from '../command.js'
 import { outputFlag, printStructured } from '../output/format.js'
-import { versionArgument, versionGiven } from '../version-argument.js'
+import { processorFlag, versionArgument, versionGiven } from '../version-argument.js'
 
 const megabytes = (bytes: number | undefined): string => (bytes === undefined ? '<unknown>' : `${(bytes / 1e6).toFixed(1)}M`)
 
@@ -8,7 +8,7 @@ export const bundleList = defineCommand({
   path: 'bundle list',
   summary: 'List the components of the bundle, with version and source',
   arguments: [versionArgument],
-  flags: [outputFlag(['table', 'wide', 'json', 'yaml', 'name'], 'One row per component, or data')],
+  flags: [processorFlag, outputFlag(['table', 'wide', 'json', 'yaml', 'name'], 'One row per component, or data')],
   examples: [
     { run: 'quorate bundle list', why: 'what quorate installs' },
     { run: 'quorate bundle list -o wide', why: 'with checksums' },
@@ -17,7 +17,7 @@ export const bundleList = defineCommand({
   exits: [0, 2],
   run: async (given, context) => {
     const [bundle, { table }] = await Promise.all([context.load.bundle(), import('../output/table.js')])
-    const rows = await bundle.list(versionGiven(given.args[0]))
+    const rows = await bundle.list(versionGiven(given.args[0]), given.flags.processor as string | undefined)
     const { output } = given.flags
     if (await printStructured(rows, output, context)) return 0
     if (output === 'name') {

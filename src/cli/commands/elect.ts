@@ -1,3 +1,4 @@
+import { problemError } from '../../model/problem.js'
 import { defineCommand } from '../command.js'
 import { lockFlags, lockPlace } from '../elect-flags.js'
 
@@ -38,6 +39,7 @@ export const elect = defineCommand({
   exits: [0, 1],
   passThrough: true,
   run: async (given, context) => {
+    if (process.platform !== 'linux') throw problemError('linux-required', { what: 'quorate elect' })
     const [{ elect }, { findProgram, newClaimant, openLock }, { electTiming, parseDurationMs }, { electLine }, { constants }] =
       await Promise.all([
         import('../../elect/elector.js'),

@@ -105,11 +105,20 @@ build" adds them.`,
   },
   'Q2013 kubectl-missing': {
     title: 'No kubectl for this cluster',
-    message: 'this computer has no kubectl that works with Kubernetes {version}',
+    message: 'this computer has no kubectl that works with Kubernetes {version}, and cannot download one: {reason}',
     remedy: 'install kubectl with the same minor version, or get all components of the cluster: quorate bundle build {version}',
     explain: `quorate kubectl uses the program in the bundle, which has the version of the cluster. The bundle is on each computer
 that has created the cluster. Without it, quorate uses the kubectl in $PATH. Kubernetes supports it with API servers
-that are one minor version older or newer.`,
+that are one minor version older or newer. Otherwise, quorate downloads the official one for this computer.`,
     exit: 1,
+  },
+  'Q2018 image-needs-debian': {
+    title: 'Image cannot be made on this computer',
+    message: 'the image {image} needs files of Debian for {processor}, which this computer cannot prepare',
+    remedy:
+      'on Debian or Ubuntu with a processor of type {processor}: quorate bundle build, then quorate bundle export FILE. Here: quorate bundle import FILE',
+    explain: `Some images need other programs, such as nft for kube-proxy. quorate takes them from official images. If these lack
+one, or if Kubernetes comes from a folder, it takes them from packages of Debian, which needs apt on Linux.`,
+    exit: 2,
   },
 } satisfies CodeEntries

@@ -9,6 +9,14 @@ export const labCodes = {
 existing hosts over SSH, does not need root on this computer.`,
     exit: 2,
   },
+  'Q3515 linux-required': {
+    title: 'Linux required',
+    message: '{what} needs Linux',
+    remedy: 'run it in the container of quorate: see "Run in a container" in the manual. For existing hosts, use quorate apply',
+    explain: `Lab machines share the kernel of this computer, and quorate elect watches its program with the means of Linux.
+All other commands also work on macOS. The Containerfile of quorate builds an image that runs a lab.`,
+    exit: 2,
+  },
   'Q3514 lab-has-one-subnet': {
     title: 'A lab has one subnet',
     message: 'a lab has no router, so it cannot have the subnets of spec.network.zoneSubnets',

@@ -13,9 +13,8 @@ On other systems, the installation could fail in the middle.`,
   'Q4202 processor-type-differs': {
     title: 'Wrong processor type',
     message: 'the host has a processor of type {has}, but the programs are for {needs}',
-    remedy: 'run quorate on a computer with a processor of type {has}, and use only hosts of this type',
-    explain: `quorate installs the programs that it built or downloaded for the processor of the computer on which it runs.
-Programs for another type do not start. All other commands work from any computer, and so do changes that need no new programs.`,
+    remedy: 'use a host with a processor of type {needs}',
+    explain: 'Not all programs of a cluster are released for other types. Machines of both types can be in one cluster.',
     exit: 1,
   },
   'Q4203 kernel-too-old': {

@@ -71,7 +71,7 @@ export const onHosts = async <T, O extends VerbOptions>(
   const meeting = targetOf(cluster, state.place).fleet
   try {
     const hosts = meetingHosts(cluster).map((m) => meeting.machine(m.name))
-    const computer = processLockId(resolve(lockOf(cluster.name, state.place)))
+    const computer = await processLockId(resolve(lockOf(cluster.name, state.place)))
     const lock = await takeHostLock(hosts, { verb, computer, onLost: (reason) => stop.abort(reason) })
     if (!mustUndo) fleet.guard?.(lock.check)
     try {

@@ -62,7 +62,7 @@ const requireAnswer = async (machine: SshMachine): Promise<void> => {
 export const kubectl = async (file: string | undefined, args: readonly string[], options: VerbOptions): Promise<number> => {
   const { path } = await kubeconfig(file, options)
   const { cluster, fleet } = await findRunning(file, () => {})
-  const program = await kubectlFor(cluster)
+  const program = await kubectlFor(cluster, options)
   const needsRelay = (await fleet.isBehindProxy?.()) || (!fleet.isLab && cluster.endpoint.name !== undefined)
   if (!needsRelay) return handOver([program, ...args], options.signal, { KUBECONFIG: path })
   return withApiRelay({ cluster, fleet }, path, (KUBECONFIG) => handOver([program, ...args], options.signal, { KUBECONFIG }))

@@ -1,12 +1,15 @@
 import { join } from 'node:path'
+import { groupBy } from '../../base/group-by.js'
 import { readPins } from '../../bundle/pins.js'
 import { isSupported, knownVersions } from '../../config/versions.js'
 import { isLeaving, type Pod, podName } from '../../drain/pods.js'
 import { withScratch } from '../../image/blobs.js'
 import { addLoaded, type LoadedImage, type NamedImage, readLoaded, removeLoaded } from '../../image/loaded.js'
+import { ownPlatform } from '../../image/manifest.js'
 import { reconcileNode } from '../../image/on-node.js'
 import { nameByDigest, normalName } from '../../image/reference.js'
-import { readSource } from '../../image/sources.js'
+import { readForPlatforms } from '../../image/sources.js'
+import { askProcessor } from '../../machine/processor.js'
 import { nodes } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
 import { type Problem, ProblemError, problem, problemError } from '../../model/problem.js'
@@ -150,10 +153,24 @@ const withoutSystemImages = async (found: readonly NamedImage[], emit: Emit): Pr
     if (isSupported(tag) && system.has(`${image}:${knownVersions[0]}`)) system.add(name)
   }
   const names = found.flatMap(({ name }) => (system.has(name) ? [name] : []))
-  const data = { names: names.join(', ') }
+  const data = { names: [...new Set(names)].join(', ') }
   if (names.length === found.length) throw problemError('image-of-system', data)
   if (names.length > 0) emit({ type: 'warned', problem: problem('image-of-system', data, { severity: 'warning' }) })
   return found.filter(({ name }) => !system.has(name))
+}
+
+/** Those of the nodes that respond. */
+const platformsOf = async ({ cluster, lab, state }: Target): Promise<string[]> => {
+  if (lab) return [ownPlatform()]
+  const { fleet } = targetOf(cluster, state.place)
+  const asked = nodes(cluster).map(({ name }) =>
+    askProcessor(fleet.machine(name)).then(
+      (one) => [`linux/${one}`],
+      () => [],
+    ),
+  )
+  const platforms = (await Promise.all(asked).finally(() => fleet.close())).flat()
+  return platforms.length > 0 ? [...new Set(platforms)].sort() : [ownPlatform()]
 }
 
 const requireName = (given: string, command: string): string => {
@@ -185,17 +202,20 @@ export const loadImages = async (file: string | undefined, sources: readonly str
   return changeImages('image load', target, options, (_, { emit, signal }) =>
     // Not in the folder of the cluster, which a source that cannot be read must not create.
     withScratch(join(stateRoot(), 'loading'), async (scratch) => {
-      const found = new Map<string, NamedImage>()
+      const platforms = await platformsOf(target)
+      const onLacking = ({ problem }: ProblemError): void => emit({ type: 'warned', problem: { ...problem, severity: 'warning' } })
+      const found = new Map<string, NamedImage[]>()
       for (const source of sources) {
         const step = `images/read/${source}`
         const onProgress = (done: number, total: number): void => emit({ type: 'step.progress', step, done, total, unit: 'bytes' })
         const [title, startedMs] = [`reading ${source}`, performance.now()]
         // A failure ends the command, which reports it. An event would repeat that message.
         emit({ type: 'step.started', step, title })
-        for (const one of await readSource(source, scratch, { name, emit, signal, onProgress })) found.set(one.name, one)
+        const images = await readForPlatforms(source, scratch, platforms, { name, emit, signal, onProgress, onLacking })
+        for (const [full, forms] of groupBy(images, (one) => one.name)) found.set(full, forms)
         emit({ type: 'step.done', step, title, ms: performance.now() - startedMs, changed: false })
       }
-      return addLoaded(folder, scratch, await withoutSystemImages([...found.values()], emit))
+      return addLoaded(folder, scratch, await withoutSystemImages([...found.values()].flat(), emit))
     }),
   )
 }

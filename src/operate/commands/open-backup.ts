@@ -110,7 +110,7 @@ export const withinQuota = async (opened: OpenBackup, options: SnapshotOptions):
   const quotaBytes = quotaBytesOf(opened.target.cluster)
   const isLarge = (bytes = 0): boolean => bytes > fullShare * quotaBytes
   if (!isLarge(manifest.files[snapshotName]?.bytes)) return opened
-  const snapshot = await localSnapshot(opened, opened.target.cluster, options)
+  const snapshot = localSnapshot(opened, opened.target, options)
   options.emit({ type: 'note', level: 'info', text: `etcd was nearly full: deleting the history from a copy of ${name}` })
   const { bytes, fileSha256: sha256 } = await shrinkSnapshot(snapshot, quotaBytes)
   if (isLarge(bytes)) {

@@ -6,29 +6,37 @@ import type { LocalSnapshot } from '../../backup/scratch-etcd.js'
 import type { Unpacked } from '../../backup/unpack.js'
 import { knownKeys } from '../../features/encryption/pki.js'
 import { encryptionName, plain, readEncryption, sharedText, unencrypted } from '../../features/encryption/render.js'
-import type { Cluster } from '../../model/cluster.js'
+import type { WithWorkplace } from '../../machine/workplace.js'
 import { problem, problemError } from '../../model/problem.js'
 import { packageVersion } from '../../package.js'
 import { authoritiesExist, crossSignedName, exportAuthorities } from '../../pki/authorities.js'
 import { isSuccessor } from '../../pki/rotation.js'
 import { authorityDigest } from '../../render/identity.js'
-import type { Target } from '../access/place.js'
+import { type Target, targetOf } from '../access/place.js'
 import { findTarget } from '../access/target.js'
 import type { ApplyOptions, VerbOptions } from '../options.js'
-import { bundleFor } from '../reconcile/bundle.js'
+import { bundlesOf } from '../reconcile/bundles.js'
 import { readApplied, readIntended } from '../state/applied.js'
 import { stateOf } from '../state/state.js'
 
 export type SnapshotOptions = VerbOptions & Partial<Pick<ApplyOptions, 'source'>>
 
 /** A snapshot on this computer, with the etcd that the cluster will run. */
-export const localSnapshot = async (
+export const localSnapshot = (
   { name, snapshotPath }: { name: string; snapshotPath: string },
-  cluster: Cluster,
+  target: Target,
   { emit, signal, source = 'auto' }: SnapshotOptions,
-): Promise<LocalSnapshot> => {
-  const { binaries } = await bundleFor(cluster, { emit, signal, source })
-  return { name, path: snapshotPath, programs: dirname(binaries.etcdutl ?? ''), signal }
+): LocalSnapshot => {
+  const withWorkplace: WithWorkplace = async (work) => {
+    // It has its own connections, because the command may not have opened its session yet.
+    const own = target.lab ? target : targetOf(target.cluster, target.state.place)
+    try {
+      return await (await bundlesOf(own, { emit, signal, source }).workplace())(work)
+    } finally {
+      if (own !== target) await own.fleet.close()
+    }
+  }
+  return { name, path: snapshotPath, withWorkplace, signal }
 }
 
 /** The cluster of the file, or that in whose state directory the snapshot is. Throws snapshot-needs-cluster. */
@@ -60,16 +68,17 @@ const secretKeysFor = async (forms: string[], dir: string, name: string): Promis
 export const unpackSnapshot = async (
   content: AsyncIterable<Uint8Array>,
   file: { from: string; name: string; snapshotPath: string },
-  { cluster, state }: Target,
+  target: Target,
   options: SnapshotOptions,
 ): Promise<Unpacked> => {
   const { name } = file
+  const { cluster, state } = target
   const applied = (await readApplied(state)) ?? (await readIntended(state))
   if (!applied || !(await authoritiesExist(state.pki))) throw problemError('snapshot-needs-keys', { name, cluster: cluster.name })
   const authorities = await exportAuthorities(state.pki)
   const own = authorities['ca.crt'] ?? ''
   const copied = await copyRawSnapshot(content, name, file.snapshotPath)
-  const { revision, objects, etcd, at, kubernetes, authority, forms } = await examineSnapshot(await localSnapshot(file, cluster, options))
+  const { revision, objects, etcd, at, kubernetes, authority, forms } = await examineSnapshot(localSnapshot(file, target, options))
   const names = { name, cluster: cluster.name }
   if (authority === undefined) options.emit({ type: 'warned', problem: problem('snapshot-not-identified', names, { severity: 'warning' }) })
   else if (!isSuccessor(own, authorities[crossSignedName] ?? '', authority)) throw problemError('snapshot-of-another-cluster', names)

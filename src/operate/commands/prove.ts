@@ -67,7 +67,7 @@ export const proveBackup = async (backup: string, options: ApplyOptions & Backup
   })
   const { manifest, name, cluster } = opened
   try {
-    await compareContent(manifest, await localSnapshot(opened, opened.target.cluster, options))
+    await compareContent(manifest, localSnapshot(opened, opened.target, options))
     const { checks, ms } = await restore(await withinQuota(opened, options), cluster, options, { isTrial: true })
     const failed = checks.find((one) => one.verdict !== 'True')
     if (failed) throw problemError('backup-not-proven', { name, reason: `${failed.claim} (${failed.evidence})` })

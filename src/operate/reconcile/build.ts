@@ -1,5 +1,4 @@
 import { replaceFile } from '../../base/atomic-file.js'
-import type { Bundle } from '../../bundle/ensure.js'
 import { confirmCluster } from '../../check/run-checks.js'
 import { missingMembers } from '../../config/fixed-fields.js'
 import { expectAddons, noteAddons, reportAddons } from '../../features/addons/operate/scope.js'
@@ -17,6 +16,7 @@ import { treeOf } from '../change/contribution.js'
 import { planTree, runTree, type Tree } from '../change/engine.js'
 import { recordApplied, recordIntended } from '../state/applied.js'
 import { applyTree } from './apply-tree.js'
+import type { Bundles } from './bundles.js'
 import type { Former } from './former-machines.js'
 import type { LabPart } from './lab-machines.js'
 import { requirePossible } from './possible.js'
@@ -30,8 +30,8 @@ export interface Built {
 
 const isVerified = ({ step, problem }: RunOutcome['results'][number]): boolean => step === 'claims/hold' && !problem
 
-export const preparationTree = (session: Session, { preparations = [] }: Round, bundle: () => Promise<Bundle>): Tree =>
-  treeOf(preparations.map((prepare) => prepare(session, bundle)))
+export const preparationTree = (session: Session, { preparations = [] }: Round, bundles: Bundles): Tree =>
+  treeOf(preparations.map((prepare) => prepare(session, bundles)))
 
 /** Which etcd members leave after an earlier round. Its new members cannot be asked yet. */
 const membersAfter = (running: Cluster, wanted: Cluster, former: Former | undefined): Readonly<Record<string, StepWork>> => {

@@ -1,6 +1,8 @@
+import { isLinux } from '../../base/processor.js'
 import { isForLabs } from '../../bundle/bundle.js'
 import { type Bundle, type BundleOptions, ensureBundle } from '../../bundle/ensure.js'
 import { labRootfs } from '../../bundle/lab-rootfs.js'
+import { ownKubectl } from '../../bundle/own-kubectl.js'
 import { contentOf, findBinaries } from '../../bundle/ready.js'
 import { wantedBy } from '../../bundle/wanted.js'
 import { defaults } from '../../config/defaults.js'
@@ -8,10 +10,11 @@ import { parseVersion } from '../../config/versions.js'
 import type { LabImage } from '../../lab/image.js'
 import { runProcess } from '../../machine/process.js'
 import type { Cluster } from '../../model/cluster.js'
+import { errorText } from '../../model/error-text.js'
 import { problemError } from '../../model/problem.js'
 import type { StepContext } from '../../steps/context.js'
 import { asStage } from '../change/stages.js'
-import type { ApplyOptions } from '../options.js'
+import type { ApplyOptions, VerbOptions } from '../options.js'
 
 /** The programs for this cluster, without the bundle that contains them, for a session. */
 export const programsOf = async (cluster: Cluster): Promise<Pick<StepContext, 'bundleDigest' | 'bundleVersions'>> => {
@@ -23,10 +26,10 @@ export const programsOf = async (cluster: Cluster): Promise<Pick<StepContext, 'b
 export const bundleFor = (
   cluster: Cluster,
   { emit, signal, source }: Pick<ApplyOptions, 'emit' | 'signal' | 'source'>,
-  { forLab = false, kubernetesDigest }: Pick<BundleOptions, 'forLab' | 'kubernetesDigest'> = {},
+  { forLab = false, ...wanted }: Pick<BundleOptions, 'forLab' | 'kubernetesDigest' | 'processor'> = {},
 ): Promise<Bundle> =>
   asStage(emit, 'bundle', 'Bundle', async () => {
-    const bundle = await ensureBundle({ ...wantedBy(cluster), kubernetesDigest, source, forLab, emit, signal })
+    const bundle = await ensureBundle({ ...wantedBy(cluster), ...wanted, source, forLab, emit, signal })
     return forLab ? { ...bundle, rootfs: await labRootfs(bundle, cluster.lab?.os ?? defaults.labSystem, { emit, signal }) } : bundle
   })
 
@@ -42,14 +45,18 @@ const isInstalledFor = async ({ kubernetesVersion }: Cluster): Promise<boolean> 
 }
 
 /**
- * Path of kubectl: from the bundle, in the version of the cluster, or the one installed on this computer. Throws kubectl-missing instead of
- * building a bundle, which takes minutes.
+ * Path of kubectl: from the bundle, in the version of the cluster, or the one installed on this computer, or else a download. Throws
+ * kubectl-missing instead of building a bundle, which takes minutes.
  */
-export const kubectlFor = async (cluster: Cluster): Promise<string> => {
-  const binaries = await findBinaries(wantedBy(cluster))
+export const kubectlFor = async (cluster: Cluster, { emit, signal }: VerbOptions): Promise<string> => {
+  const { kubernetesVersion: version } = cluster
+  const binaries = isLinux() ? await findBinaries(wantedBy(cluster)) : undefined
   if (binaries?.kubectl) return binaries.kubectl
   if (await isInstalledFor(cluster)) return 'kubectl'
-  throw problemError('kubectl-missing', { version: cluster.kubernetesVersion })
+  return ownKubectl(version, emit, signal).catch((cause: unknown) => {
+    signal.throwIfAborted()
+    throw problemError('kubectl-missing', { version, reason: errorText(cause) }, { cause })
+  })
 }
 
 export const labImageOf = (bundle: Bundle): LabImage => {

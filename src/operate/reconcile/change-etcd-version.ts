@@ -57,11 +57,11 @@ const etcdBackupStage: Stage = {
 /** A takeover has a backup of its own. */
 export const backupBeforeEtcdVersion = ({ baseline }: Context): Preparation[] => {
   if (!begins(baseline) || isUnfinished(baseline.takeover)) return []
-  const preparation: Preparation = (session, bundle) => {
+  const preparation: Preparation = (session, bundles) => {
     const save: StepWork = {
       observe: async () => ({ state: 'todo', reason: 'before etcd changes the format of its data' }),
       run: async ({ cluster, emit }) => {
-        const path = await provenBackup(session, `before-etcd-${etcdMinorOf(cluster)}`, await bundle())
+        const path = await provenBackup(session, `before-etcd-${etcdMinorOf(cluster)}`, await bundles.workplace())
         emit({ type: 'note', level: 'info', text: `backup from before the new version, tested with it: ${path}` })
       },
     }

@@ -1,12 +1,13 @@
 import type { Finding } from '../../config/finding.js'
 import type { CommandResult } from '../../machine/machine.js'
+import type { TrialOptions } from '../../machine/workplace.js'
 import type { Cluster } from '../../model/cluster.js'
 
-/** Runs a program of the cluster's bundle on this computer. Undefined if that is not possible. */
+/** Runs a program of the cluster's bundle. Undefined if that is not possible. */
 export type RunProgram = (
   program: string,
   args: readonly string[],
-  variables?: readonly `${string}=${string}`[],
+  options?: Pick<TrialOptions, 'files' | 'env'>,
 ) => Promise<Pick<CommandResult, 'exit' | 'stdout' | 'stderr'> | undefined>
 
 /** Asks programs about fields of the cluster file. It runs none for a file without these fields. */

@@ -1,4 +1,3 @@
-import { ownProcessor } from '../../base/processor.js'
 import { reasonOf } from '../../base/reason.js'
 import { clusterIdOfData } from '../../etcd/data-owner.js'
 import { readTakeover } from '../../features/takeover/operate/record.js'
@@ -92,7 +91,7 @@ export const inspectHosts = async (
     ...unreachable.values(),
     ...cluster.machines.flatMap((machine) => {
       const seen = facts.get(machine.name)
-      return seen ? rules.flatMap((rule) => rule({ cluster, machine, facts: seen, processor: ownProcessor(), allowUntestedOs })) : []
+      return seen ? rules.flatMap((rule) => rule({ cluster, machine, facts: seen, allowUntestedOs })) : []
     }),
     ...commonRules.flatMap((rule) => rule({ cluster, facts: inOrder, failures })),
   ]

@@ -1,6 +1,3 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import type { Mapping } from '../../base/merge.js'
 import { type FieldPath, type Finding, pathText, wrong } from '../../config/finding.js'
 import { settingAt } from '../../config/owned-fields.js'
@@ -44,17 +41,12 @@ const failureIn = (output: string): string | undefined => {
   return parts?.filter((part) => part !== '' && !expected.test(part)).join('; ') || undefined
 }
 
-const answerOf = async (run: RunProgram, program: string, config: object, flags: (folder: string) => string[]): Promise<Answer> => {
-  const folder = await mkdtemp(join(tmpdir(), 'quorate-settings-'))
-  try {
-    await writeFile(join(folder, 'config'), JSON.stringify(config))
-    const { stdout = '', stderr = '' } = (await run(program, [...flags(folder), `--config=${folder}/config`])) ?? {}
-    const output = stdout + stderr
-    const unknown = [...output.matchAll(/unknown field \\"([^"\\]+)\\"/g)].map(([, path]) => path ?? '')
-    return { unknown: [...new Set(unknown)], complaint: failureIn(output) }
-  } finally {
-    await rm(folder, { recursive: true, force: true })
-  }
+const answerOf = async (run: RunProgram, program: string, config: object, flags: string[]): Promise<Answer> => {
+  const { stdout = '', stderr = '' } =
+    (await run(program, [...flags, '--config=config'], { files: { config: JSON.stringify(config) } })) ?? {}
+  const output = stdout + stderr
+  const unknown = [...output.matchAll(/unknown field \\"([^"\\]+)\\"/g)].map(([, path]) => path ?? '')
+  return { unknown: [...new Set(unknown)], complaint: failureIn(output) }
 }
 
 const kubeletTrial = (run: RunProgram, index: number): Trial => ({
@@ -63,14 +55,14 @@ const kubeletTrial = (run: RunProgram, index: number): Trial => ({
   ask: (cluster) => {
     const machine = cluster.machines[index] as MachineSpec
     const flags = Object.entries(kubeletPartOf(cluster, machine).flags).map(([name, value]) => `--${name}=${value}`)
-    return answerOf(run, 'kubelet', { ...workerKubeletConfig(cluster, machine, timingOf(cluster), { lab: false }), ...stop }, () => flags)
+    return answerOf(run, 'kubelet', { ...workerKubeletConfig(cluster, machine, timingOf(cluster), { lab: false }), ...stop }, flags)
   },
 })
 
 const kubeProxyTrial = (run: RunProgram): Trial => ({
   program: 'kube-proxy',
   places: [['spec', 'kubeProxy', 'config']],
-  ask: (cluster) => answerOf(run, 'kube-proxy', wantedKubeProxyConfiguration(cluster), (folder) => [`--write-config-to=${folder}/written`]),
+  ask: (cluster) => answerOf(run, 'kube-proxy', wantedKubeProxyConfiguration(cluster), ['--write-config-to=written']),
 })
 
 /** These settings have the same place in `Cluster` as below `spec`. */

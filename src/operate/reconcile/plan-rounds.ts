@@ -15,6 +15,7 @@ import { type Draft, withDraft } from '../state/draft.js'
 import { withRounds } from './apply-tree.js'
 import { planCluster, preparationTree } from './build.js'
 import { programsOf } from './bundle.js'
+import type { Bundles } from './bundles.js'
 import { assume, type Forecast, filesAfter, remaining, withOtherKeys } from './forecast.js'
 import { type KeyEdit, type Round, type Scope, targetOfRound } from './round.js'
 import { hasQuorum, withUnfinishedRestore } from './unfinished-restore.js'
@@ -79,7 +80,7 @@ const planRound = async (
   }
 
   return withSession(observed, known, async (session) => {
-    const preparation = await planTree(session, preparationTree(session, round, noBundle))
+    const preparation = await planTree(session, preparationTree(session, round, noBundles))
     const phases = await planPhases(session, preparation.steps)
     const steps = [...preparation.steps, ...(earlier ? asConditional(phases.steps) : phases.steps)]
     return {
@@ -95,3 +96,4 @@ const planRound = async (
 const noBundle = (): never => {
   throw new Error('a plan builds no bundle')
 }
+const noBundles: Bundles = { for: noBundle, main: noBundle, kubernetesDigest: noBundle, workplace: noBundle }

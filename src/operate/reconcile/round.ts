@@ -1,4 +1,3 @@
-import type { Bundle } from '../../bundle/ensure.js'
 import type { AddonScope } from '../../features/addons/operate/scope.js'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
@@ -6,6 +5,7 @@ import { type Target, targetOf } from '../access/place.js'
 import type { Session } from '../access/session.js'
 import type { Contribution } from '../change/contribution.js'
 import type { Tree } from '../change/engine.js'
+import type { Bundles } from './bundles.js'
 import type { Former } from './former-machines.js'
 
 /** What no fact tells about a change. */
@@ -34,7 +34,7 @@ export interface BuildOptions {
 export type KeyEdit = (pki: string, emit: Emit) => Promise<void>
 
 /** Steps that must be done before a round edits or records anything, such as a backup. */
-export type Preparation = (session: Session, bundle: () => Promise<Bundle>) => Contribution
+export type Preparation = (session: Session, bundles: Bundles) => Contribution
 
 /** One pass through the phases of apply-tree.ts. It ends with a complete cluster that serves users. */
 export interface Round extends BuildOptions {

@@ -1,4 +1,3 @@
-import type { Bundle } from '../../bundle/ensure.js'
 import { predictOutages } from '../../config/budget.js'
 import type { CheckResult } from '../../model/check.js'
 import { type Cluster, controlPlanes, type MachineSpec, sameMachine, withoutMachines } from '../../model/cluster.js'
@@ -18,7 +17,8 @@ import type { ApplyOptions } from '../options.js'
 import { readApplied, recordedDigest } from '../state/applied.js'
 import type { Place } from '../state/state.js'
 import { type Built, buildCluster, preparationTree } from './build.js'
-import { bundleFor, labImageOf, programsOf } from './bundle.js'
+import { labImageOf, programsOf } from './bundle.js'
+import { type Bundles, bundlesOf } from './bundles.js'
 import { requireCompatibleLabs } from './compatible-labs.js'
 import { asClientsKnow } from './pinned-clients.js'
 import { requirePossible } from './possible.js'
@@ -55,19 +55,18 @@ const joining = async ({ cluster, state }: Target, { dataLost = [] }: BuildOptio
 }
 
 /**
- * Whether a host needs anything from the bundle. Otherwise, the cluster can also be changed from a computer without it. Forgets the facts,
- * because they are old when the bundle is ready. A host that does not respond gets its programs later.
+ * Builds the bundles from which a host needs anything. Otherwise, the cluster can also be changed from a computer without them. Forgets the
+ * facts, because they are old when a bundle is ready. A host that does not respond gets its programs later.
  */
-const lacksPrograms = async ({ cluster, ctx, excused }: Session): Promise<boolean> => {
-  const isLacking = async ({ name }: MachineSpec): Promise<boolean> => {
-    const seen = await uploadBundle.observe(ctx, name).catch(() => undefined)
-    return seen?.state === 'todo'
+const prepareBundles = async ({ cluster, ctx, excused }: Session, bundles: Bundles): Promise<void> => {
+  const prepare = async ({ name }: MachineSpec): Promise<boolean> => {
+    const isLacking = (await uploadBundle.observe(ctx, name).catch(() => undefined))?.state === 'todo'
+    if (isLacking) await bundles.for(ctx.fleet.machine(name))
+    return isLacking
   }
-  const lacks =
-    cluster.hosted !== undefined ||
-    (await Promise.all(withoutMachines(cluster, excused?.workers ?? []).machines.map(isLacking))).includes(true)
-  if (lacks) for (const { name } of cluster.machines) ctx.forget(name)
-  return lacks
+  if (cluster.hosted) await bundles.main()
+  const prepared = await Promise.all(withoutMachines(cluster, excused?.workers ?? []).machines.map(prepare))
+  if (cluster.hosted || prepared.includes(true)) for (const { name } of cluster.machines) ctx.forget(name)
 }
 
 /** Prepares a round, edits the keys, makes the machines of a lab where they are missing, and runs the phases. */
@@ -91,21 +90,17 @@ export const runRound = async (
     await lab.requireHost(emit)
   }
   const recorded = await recordedDigest(target.state, cluster.kubernetesVersion)
-  let preparing: Promise<Bundle> | undefined
-  const bundle = (): Promise<Bundle> => {
-    preparing ??= bundleFor(cluster, { ...options, emit }, { forLab: lab !== undefined, kubernetesDigest: recorded })
-    return preparing
-  }
+  const bundles = bundlesOf(target, { ...options, emit }, { forLab: lab !== undefined, recorded })
 
   const prepare = async (session: Session): Promise<StepResult[]> =>
-    (await runTree(session, preparationTree(session, round, bundle), plan)).results
+    (await runTree(session, preparationTree(session, round, bundles), plan)).results
   const keptOpen = { ...target, fleet: { ...fleet, close: async () => {} } }
   const prepared = round.preparations?.length ? await withSession(keptOpen, { ...options, emit }, prepare) : []
   for (const edit of round.keyEdits ?? []) await edit(target.state.pki, emit)
   const intent = await withUnfinishedRestore(target, round, () => hasQuorum(target, options))
 
   if (lab) {
-    await bundle()
+    await bundles.main()
     // Preparing the lab connects this computer to the endpoint in the file.
     await requirePossible(target, intent.restore)
     await lab.prepare(emit)
@@ -124,14 +119,14 @@ export const runRound = async (
       overwrite: options.overwrite,
       acceptLoss: options.acceptLoss,
       excused: options.excused,
-      upload: async (machine) => uploader(cluster, fleet, await bundle(), emit, options.signal)(machine),
-      uploadToHost: async (node) => hostedUploader(cluster, await bundle())(node),
+      upload: async (machine) => uploader(cluster, fleet, await bundles.for(fleet.machine(machine)), emit, options.signal)(machine),
+      uploadToHost: async (node) => hostedUploader(cluster, await bundles.for(node))(node),
     })
     close = session.close
     // Before the first change, because it can take minutes, or fail.
-    if (!lab && (await lacksPrograms(session))) await bundle()
-    const part = lab && { lab, image: async () => labImageOf(await bundle()) }
-    const kubernetesDigest = (await preparing)?.kubernetesDigest ?? recorded
+    if (!lab) await prepareBundles(session, bundles)
+    const part = lab && { lab, image: async () => labImageOf(await bundles.main()) }
+    const kubernetesDigest = await bundles.kubernetesDigest()
     const work = (): Promise<Built> => buildCluster(session, part, () => changed, { ...intent, kubernetesDigest, plan })
     // A cluster that was never in service has no clients.
     const isMeasured = intent.measure === true && (await session.ctx.inService())

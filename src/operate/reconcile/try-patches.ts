@@ -1,6 +1,4 @@
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { basename, join } from 'node:path'
+import { basename } from 'node:path'
 import { wrong } from '../../config/finding.js'
 import { timingOf } from '../../config/timing.js'
 import { type Cluster, controlPlanes, hasEtcdPod, type MachineSpec } from '../../model/cluster.js'
@@ -16,32 +14,21 @@ const complaintWith = async (cluster: Cluster, machine: MachineSpec, patches: st
   const inputs = machineFiles(tried, machine, timingOf(tried), { lab: false, iface: '' }).filter(({ path }) => isKubeadmInput(path))
   // On a machine, the certificates add this annotation.
   inputs.push(renderFilesPatch('kube-controller-manager', []))
-  const dir = await mkdtemp(join(tmpdir(), 'quorate-patches-'))
-  try {
-    const [config, folder, results] = [join(dir, 'kubeadm.yaml'), join(dir, 'patches'), join(dir, 'results')]
-    await Promise.all([mkdir(folder), mkdir(results)])
-    for (const { path, content } of inputs) {
-      if (path === kubeadmConfigPath)
-        await writeFile(
-          config,
-          String(content).replace(`directory: ${kubeadmPatchesDir}`, () => `directory: ${JSON.stringify(folder)}`),
-        )
-      else await writeFile(join(folder, basename(path)), content)
-    }
-    const args = ['init', '--dry-run', `--skip-phases=${skippedPhases},kubelet-start`, `--config=${config}`]
-    const result = await run('kubeadm', args, [`KUBEADM_INIT_DRYRUN_DIR=${results}`])
-    if (!result || result.exit === 0) return undefined
-    // kubeadm quotes the whole manifest.
-    const line = result.stderr.replace(/^To see the stack trace.*/m, '').replace(/^.*?^error:? (error execution phase \S+ )?/ms, '')
-    return hideSecrets(
-      line
-        .replace(/\{".*\}/, '...')
-        .trim()
-        .slice(-400),
-    ).join(' ')
-  } finally {
-    await rm(dir, { recursive: true, force: true })
-  }
+  const fileOf = ({ path, content }: (typeof inputs)[number]): [string, string] =>
+    path === kubeadmConfigPath
+      ? ['kubeadm.yaml', String(content).replace(`directory: ${kubeadmPatchesDir}`, 'directory: patches')]
+      : [`patches/${basename(path)}`, String(content)]
+  const args = ['init', '--dry-run', `--skip-phases=${skippedPhases},kubelet-start`, '--config=kubeadm.yaml']
+  const result = await run('kubeadm', args, { files: Object.fromEntries(inputs.map(fileOf)), env: { KUBEADM_INIT_DRYRUN_DIR: '.' } })
+  if (!result || result.exit === 0) return undefined
+  // kubeadm quotes the whole manifest.
+  const line = result.stderr.replace(/^To see the stack trace.*/m, '').replace(/^.*?^error:? (error execution phase \S+ )?/ms, '')
+  return hideSecrets(
+    line
+      .replace(/\{".*\}/, '...')
+      .trim()
+      .slice(-400),
+  ).join(' ')
 }
 
 /** The first of the user's patches that kubeadm cannot apply. */

@@ -1,6 +1,5 @@
 import { readdir, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
-import { ownProcessor, processorName } from '../../base/processor.js'
 import type { Bundle } from '../../bundle/ensure.js'
 import { hostedImages } from '../../features/hosted/render/names.js'
 import { hostedImageOwner } from '../../features/hosted/steps/images.js'
@@ -11,7 +10,6 @@ import type { Machine } from '../../machine/machine.js'
 import { pick } from '../../machine/ssh-fleet.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
-import { problemError } from '../../model/problem.js'
 import {
   type BundlePart,
   bundlePartOf,
@@ -170,16 +168,8 @@ export const uploader =
     await machine.write([{ path: uploadStamp, content: stamp, mode: 0o600 }])
   }
 
-/** For commands that do not plan their uploads as steps. Throws processor-type-differs. */
-const requireSameProcessor = async (machine: Machine): Promise<void> => {
-  const { stdout } = await machine.sh('uname -m', { timeoutMs: 30_000 })
-  const [has, needs] = [processorName(stdout.trim()), ownProcessor()]
-  if (has !== needs) throw problemError('processor-type-differs', { has, needs }, { machine: machine.name })
-}
-
 /** Uploads single programs of the bundle, and nothing else. They replace the installed ones with guest/install/install-programs.sh. */
 export const uploadPrograms = async (machine: Machine, { layer, versions }: Bundle, names: readonly string[]): Promise<void> => {
-  await requireSameProcessor(machine)
   const paths = (await filesFor(layer, 'control-plane')).filter((path) => names.includes(basename(path)))
   const installed = parseVersions((await machine.read(versionsPath)) ?? '')
   const chosen = Object.fromEntries(Object.entries(versions).filter(([name]) => names.includes(name)))
@@ -193,7 +183,6 @@ export const uploadPrograms = async (machine: Machine, { layer, versions }: Bund
 
 /** Uploads single images of the bundle. The next pods that use them start with them. */
 export const uploadImages = async (machine: Machine, { images }: Bundle, names: readonly string[]): Promise<void> => {
-  await requireSameProcessor(machine)
   const present = await imagesOn(machine)
   const chosen = images.filter(({ archive }) => names.includes(basename(archive, '.tar')))
   const missing = chosen.filter(({ reference, digest }) => present.get(reference) !== digest)
@@ -255,7 +244,6 @@ const importImages = async (machine: Machine, images: Bundle['images'], { presen
 export const hostedUploader =
   (cluster: Cluster, bundle: Bundle) =>
   async (node: Machine): Promise<void> => {
-    await requireSameProcessor(node)
     const pinned = Object.values(hostedImages(cluster))
     const present = await imagesOn(node)
     const images = bundle.images.filter(({ reference }) => pinned.includes(reference) && !present.has(reference))

@@ -1,4 +1,5 @@
 import { isOlderKernel, type KernelVersion } from '../../base/kernel.js'
+import { supportedProcessors } from '../../base/processor.js'
 import { nodes } from '../../model/cluster.js'
 import { error, type Rule, warning } from '../rule.js'
 
@@ -15,8 +16,10 @@ export const operatingSystem: Rule = (subject) => {
 }
 
 export const processorType: Rule = (subject) => {
-  const { facts, processor } = subject
-  return facts.processor === processor ? [] : [error(subject, 'processor-type-differs', { has: facts.processor, needs: processor })]
+  const { processor: has } = subject.facts
+  return supportedProcessors.includes(has)
+    ? []
+    : [error(subject, 'processor-type-differs', { has, needs: supportedProcessors.join(' or ') })]
 }
 
 /** kube-proxy uses nftables, which requires this version (Kubernetes documentation: virtual IPs). */

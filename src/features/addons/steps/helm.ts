@@ -75,11 +75,13 @@ const withKubeconfig = async <T>(ctx: StepContext, use: (path: string) => Promis
 export const runHelm = (ctx: StepContext, { verb, release, args, stdin = '', secrets = [], explain }: HelmCall): Promise<string> =>
   withKubeconfig(ctx, async (kubeconfig) => {
     // These would select another cluster or another store, or print the values.
-    const unset = Object.keys(process.env).flatMap((name) => (/^HELM_(KUBE|DRIVER|DEBUG)/.test(name) ? ['-u', name] : []))
+    const unset = Object.keys(process.env).filter((name) => /^HELM_(KUBE|DRIVER|DEBUG)/.test(name))
     const seconds = timeoutSecondsOf(ctx)
     const common = [`--kubeconfig=${kubeconfig}`, `--namespace=${release.namespace}`, `--timeout=${seconds}s`]
     const words = verb === 'show' ? args : [release.name, ...args, ...common]
-    const { exit, stdout, stderr } = await runProcess(['env', ...unset, 'helm', verb, ...words], {
+    const { exit, stdout, stderr } = await runProcess(['helm', verb, ...words], {
+      env: Object.fromEntries(unset.map((name) => [name, undefined])),
+      allowMissing: true,
       stdin,
       allowFailure: true,
       // helm's limit counts separately for the hooks before, the objects and the hooks after.

@@ -1,4 +1,4 @@
-import { ownProcessor } from '../../../base/processor.js'
+import { supportedProcessors } from '../../../base/processor.js'
 import { isSupported, kubeletSkew, parseVersion, supportedMinors, supportedVersions } from '../../../config/versions.js'
 import { nodeAddressOf } from '../../../doctor/live/topology.js'
 import { pacemakerRuns } from '../../../doctor/pacemaker/hosts.js'
@@ -94,11 +94,8 @@ export const checkFoundation = (draft: Draft): string => {
       refuse(`it runs ${os}, and quorate installs on Debian and Ubuntu`, 'join such a machine with kubeadm, and remove this one')
     else if (Number.parseFloat(release) < Number(releases[0]))
       refuse(`it runs ${os}, and quorate needs ${releases[0]} or later`, 'upgrade its operating system')
-    if (processor !== ownProcessor())
-      refuse(
-        `its processor is ${processor}, and this computer has the programs for ${ownProcessor()}`,
-        'run quorate on a computer with the processor type of all machines',
-      )
+    if (!supportedProcessors.includes(processor))
+      refuse(`its processor is ${processor}, and quorate has programs for ${supportedProcessors.join(' and ')}`, 'remove this machine')
     if (runtime !== 'containerd')
       refuse(
         `its container runtime is ${runtimes[runtime] ?? runtime}, and quorate supports only containerd`,

@@ -1,4 +1,4 @@
-import type { Bundle } from '../../../bundle/ensure.js'
+import type { WithWorkplace } from '../../../machine/workplace.js'
 import type { Session } from '../../../operate/access/session.js'
 import type { Context } from '../../../operate/change/context.js'
 import { provenBackup } from '../../../operate/reconcile/proven-backup.js'
@@ -8,8 +8,8 @@ import { backupStage } from '../plan.js'
 import { keepTakeover, type Takeover } from './record.js'
 
 /** Throws backup-not-proven and the errors of `saveBackup`. */
-const saveAndProve = async (session: Session, takeover: Takeover, programs: Bundle): Promise<void> => {
-  const backup = await provenBackup(session, 'before-takeover', programs)
+const saveAndProve = async (session: Session, takeover: Takeover, withWorkplace: WithWorkplace): Promise<void> => {
+  const backup = await provenBackup(session, 'before-takeover', withWorkplace)
   await keepTakeover(session.state, { ...takeover, backup })
   session.ctx.emit({ type: 'note', level: 'info', text: `backup from before the takeover, tested with etcd: ${backup}` })
 }
@@ -17,10 +17,10 @@ const saveAndProve = async (session: Session, takeover: Takeover, programs: Bund
 /** Before the first change of an adopted cluster. A takeover that continues keeps that backup. A restore needs none: it replaces the data. */
 export const backupBeforeTakeover = ({ baseline: { takeover, intended } }: Context): Preparation[] => {
   if (!takeover || takeover.backup !== undefined || intended?.restore) return []
-  const preparation: Preparation = (session, bundle) => {
+  const preparation: Preparation = (session, bundles) => {
     const save: StepWork = {
       observe: async () => ({ state: 'todo', reason: 'before the first change' }),
-      run: async () => saveAndProve(session, takeover, await bundle()),
+      run: async () => saveAndProve(session, takeover, await bundles.workplace()),
     }
     return { stages: [backupStage], work: { 'takeover/backup': save } }
   }

@@ -7,7 +7,8 @@ import { programsTrialPath } from '../../../steps/node-trial/record.js'
 import { notifyUnit } from '../../../steps/pending.js'
 import { installPrograms } from '../../../steps/programs.js'
 import type { StepWork } from '../../../steps/step.js'
-import { bundleFor, programsOf } from '../../reconcile/bundle.js'
+import { programsOf } from '../../reconcile/bundle.js'
+import { bundlesOf } from '../../reconcile/bundles.js'
 import { uploadPrograms } from '../../reconcile/upload.js'
 import type { ComponentUpdate, FindUpdate } from './component-update.js'
 
@@ -43,9 +44,11 @@ export const findContainerdUpdate: FindUpdate = async ({ cluster, ctx }, options
   return {
     machines: machines.filter(({ reason }) => reason !== ''),
     prepare: async () => {
-      const bundle = await bundleFor(cluster, options)
+      const bundles = bundlesOf({ cluster, fleet: ctx.fleet }, options)
       const old = machines.filter(({ versions }) => versions.length > 0)
-      await Promise.all(old.map(({ machine }) => uploadPrograms(ctx.fleet.machine(machine), bundle, programs)))
+      await Promise.all(
+        old.map(({ machine }) => ctx.fleet.machine(machine)).map(async (node) => uploadPrograms(node, await bundles.for(node), programs)),
+      )
     },
     work: endsTrial(beginsTrial(work)),
   }

@@ -2,7 +2,8 @@ import { nodes } from '../../../model/cluster.js'
 import { hasCoredns } from '../../../model/node.js'
 import { corednsEffects, observeCoredns, replaceCoredns } from '../../../steps/coredns-version.js'
 import { isNewer, updateText } from '../../../steps/newer-version.js'
-import { bundleFor, programsOf } from '../../reconcile/bundle.js'
+import { programsOf } from '../../reconcile/bundle.js'
+import { bundlesOf } from '../../reconcile/bundles.js'
 import { uploadImages } from '../../reconcile/upload.js'
 import type { FindUpdate } from './component-update.js'
 
@@ -19,8 +20,12 @@ export const findCorednsUpdate: FindUpdate = async ({ cluster, ctx }, options) =
   return {
     machines: found.reason === '' ? [] : [found],
     prepare: async () => {
-      const bundle = await bundleFor(cluster, options)
-      await Promise.all(nodes(cluster).map(({ name }) => uploadImages(ctx.fleet.machine(name), bundle, ['coredns'])))
+      const bundles = bundlesOf({ cluster, fleet: ctx.fleet }, options)
+      await Promise.all(
+        nodes(cluster)
+          .map(({ name }) => ctx.fleet.machine(name))
+          .map(async (node) => uploadImages(node, await bundles.for(node), ['coredns'])),
+      )
     },
     work: {
       observe: async () => {

@@ -6,7 +6,8 @@ import { programUpdate, updateText } from '../../../steps/newer-version.js'
 import { notifyUnit } from '../../../steps/pending.js'
 import { installPrograms } from '../../../steps/programs.js'
 import type { StepWork } from '../../../steps/step.js'
-import { bundleFor, programsOf } from '../../reconcile/bundle.js'
+import { programsOf } from '../../reconcile/bundle.js'
+import { bundlesOf } from '../../reconcile/bundles.js'
 import { backupBeforeChange } from '../../reconcile/save-backup.js'
 import { uploadImages, uploadPrograms } from '../../reconcile/upload.js'
 import type { FindUpdate } from './component-update.js'
@@ -43,11 +44,13 @@ export const findEtcdUpdate: FindUpdate = async (session, options) => {
     machines,
     continues: all.some(isRestartUnfinished),
     prepare: async () => {
-      const bundle = await bundleFor(cluster, options)
+      const bundles = bundlesOf({ cluster, fleet: ctx.fleet }, options)
+      await bundles.main()
       const path = await backupBeforeChange(session, `before-etcd-${bundleVersions.etcd}`)
       ctx.emit({ type: 'note', level: 'info', text: `backup from before the update: ${path}` })
       const upload = async (machine: string): Promise<void> => {
         const target = ctx.fleet.machine(machine)
+        const bundle = await bundles.for(target)
         if (hasPod(machine)) await uploadImages(target, bundle, ['etcd'])
         await uploadPrograms(target, bundle, programs)
       }

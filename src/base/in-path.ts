@@ -1,0 +1,5 @@
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+
+export const isInPath = (program: string): boolean =>
+  (process.env.PATH ?? '').split(':').some((folder) => existsSync(join(folder, program)))

@@ -1,0 +1,8 @@
+/** Whether a process exists on this computer. Signal 0 only asks (kill(2)). */
+export const isRunning = (pid: number): boolean => {
+  try {
+    return process.kill(pid, 0)
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EPERM'
+  }
+}

@@ -1,0 +1,66 @@
+import { execFileSync, spawn } from 'node:child_process'
+import { chmodSync, cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import type { Bundle } from '../../src/bundle/bundle.js'
+import { inNamespace } from '../../src/lab/network.js'
+import type { LabPaths } from '../../src/lab/paths.js'
+import { packageFile } from '../../src/package.js'
+import { mirrorOf } from '../bundle/mirror.js'
+import { endChild } from '../end-child.js'
+import { type RunOptions, startProgram } from '../lab/quorate.js'
+import { likeAMac } from './like-a-mac.js'
+
+const nobody = 65_534
+
+/**
+ * An installed quorate for a user without rights, on a computer that reports macOS and the other processor type. It has no /proc, and
+ * its PATH has only Node, ssh and the tar of BSD. It reaches the network of a lab, and a mirror of the releases on the loopback there.
+ */
+export const openLaptop = async (lab: LabPaths, bundle: Bundle, more: Record<string, Buffer>) => {
+  const home = mkdtempSync('/var/tmp/quorate-laptop-')
+  const at = (path: string) => {
+    mkdirSync(dirname(join(home, path)), { recursive: true })
+    return join(home, path)
+  }
+  for (const part of ['dist', 'guest', 'bundle', 'schema', 'package.json'])
+    cpSync(packageFile(part), at(`quorate/${part}`), { recursive: true })
+  const { archive } = bundle.images.find(({ reference }) => reference.includes('kube-proxy'))
+  const inImage = (path: string) => execFileSync('tar', ['-xOf', archive, path], { maxBuffer: 2 ** 30 })
+  const bases = { kubernetes: inImage(JSON.parse(String(inImage('manifest.json')))[0].Layers[0]) }
+  const { files, pinsDir } = await mirrorOf(bundle, at('work'), { isCompressed: false, bases })
+  cpSync(join(pinsDir, 'releases.sum'), at('quorate/bundle/releases.sum'))
+  rmSync(at('work'), { recursive: true })
+  for (const [path, content] of Object.entries({ ...files, ...more })) writeFileSync(at(`mirror${path}`), content)
+  for (const [name, path] of Object.entries({ node: process.execPath, ssh: '/usr/bin/ssh', tar: '/usr/bin/bsdtar' }))
+    symlinkSync(path, at(`bin/${name}`))
+  cpSync(lab.identity, at('key'))
+  cpSync(lab.knownHosts, at('known_hosts'))
+  mkdirSync(at('tmp'))
+  const variables = {
+    ...likeAMac(home),
+    HOME: home,
+    TMPDIR: at('tmp'),
+    PATH: at('bin'),
+    NO_COLOR: '1',
+    QUORATE_RELEASES_URL: 'http://127.0.0.1:8080',
+  }
+  execFileSync('chown', ['-R', `${nobody}`, home])
+  chmodSync(home, 0o755)
+
+  const [enter = '', ...words] = inNamespace(lab)
+  const mirror = spawn(enter, [...words, 'python3', '-m', 'http.server', '--bind', '127.0.0.1', '--directory', at('mirror'), '8080'], {
+    stdio: 'ignore',
+  })
+  const withoutProc = ['unshare', '--mount', '--', 'sh', '-c', 'umount -l /proc && exec "$@"', 'sh']
+  const asUser = ['setpriv', `--reuid=${nobody}`, `--regid=${nobody}`, '--clear-groups', '--', 'env', '-i']
+  const run = (args: readonly string[], { env, ...options }: Partial<RunOptions> = {}) => {
+    const set = Object.entries({ ...variables, ...env }).map(([name, value]) => `${name}=${value}`)
+    const argv = [...inNamespace(lab), ...withoutProc, ...asUser, ...set, 'node', at('quorate/dist/cli/main.js'), ...args]
+    return startProgram(argv, { state: '', cwd: home, ...options }).ended
+  }
+  const close = async () => {
+    await endChild(mirror)
+    rmSync(home, { recursive: true, force: true })
+  }
+  return { at, run, close, ssh: { user: 'root', identityFile: at('key'), knownHostsFile: at('known_hosts') } }
+}
