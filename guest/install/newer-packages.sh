@@ -1,11 +1,11 @@
 #!/bin/sh
 # Prints what an update of this machine's load balancer would change, one fact per line:
-#   Inst NAME [VERSION] (NEW ...)  a Debian package has a newer version
+#   Inst NAME [VERSION] (NEW ...)  a package has a newer version
 #   Conf NAME (VERSION ...)        a package is configured, also after an interrupted installation
-#   Part NAME                      a package is a part of one of the sources
+#   Part NAME                      a package belongs to the load balancer, although it is not in $packages
 #   Restart NAME                   a service still runs the previous program
 #   Stale                          a package list could not be read, so newer versions may be missing
-# Runs over SSH.
+# Runs over SSH. Requires the functions of guest/packages.
 #   packages  names; those that are not installed are ignored
 #   sources   source packages, whose installed parts count too
 #   services  services of the load balancer, as NAME:PROGRAM without `.service`
@@ -16,23 +16,15 @@ set -eu
 while systemctl is-active --quiet "$unit"; do sleep 1; done
 
 # An unreachable repository must not prevent an update from the others.
-if [ "$refresh" = yes ]; then
-  timeout 120 apt-get update -qq -o APT::Update::Error-Mode=any < /dev/null > /dev/null 2>&1 || echo Stale
-fi
+[ "$refresh" != yes ] || packages_refresh || echo Stale
 for source in $sources; do
-  # shellcheck disable=SC2016 # a format of dpkg
-  for part in $(dpkg-query -W -f '${source:Package} ${Package}\n' | sed -n "s/^$source //p"); do
+  for part in $(packages_of_source "$source"); do
     echo "Part $part"
     packages="$packages $part"
   done
 done
-# shellcheck disable=SC2016,SC2086 # a format of dpkg, a list
-installed=$(dpkg-query -W -f '${db:Status-Status} ${Package}\n' $packages 2> /dev/null | sed -En 's/^(installed|unpacked|half-|triggers-)\S* //p')
-if [ -n "$installed" ]; then
-  # shellcheck disable=SC2086 # a list
-  changes=$(apt-get install --simulate -y --only-upgrade --no-remove --no-install-recommends $installed < /dev/null)
-  echo "$changes" | sed -n '/^Inst /p; /^Conf /p'
-fi
+# shellcheck disable=SC2086 # a list
+packages_newer $packages
 for service in $services; do
   pid=$(systemctl show --property=MainPID --value "${service%:*}.service")
   # shellcheck disable=SC3013 # POSIX since 2024, and in the sh of Debian before

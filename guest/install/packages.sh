@@ -1,13 +1,13 @@
 #!/bin/sh
-# Installs the Debian packages that this host lacks. The services of new packages stay off until they are configured; every other service
-# of the host keeps running.
+# Installs the packages that this host lacks. The services of new packages stay off until they are configured; every other service
+# of the host keeps running. Requires the functions of guest/packages.
 #   wanted   one line for each group: programs, services or -, packages. Commas separate programs and services. A package A|B is the first
 #            that the distribution has
 #   archive  a repository from guest/lab/pack-repository.sh, which is used instead of those of the host. Empty = none
 : "${wanted:?}" "${archive?}"
 set -eu
 state=/var/lib/quorate
-# Services that are masked while apt runs. If this script is killed or the host reboots, they stay off, and the next run cleans up.
+# Services that are masked during the installation. If this script is killed or the host reboots, they stay off, and the next run cleans up.
 mark=$state/new-services
 installed=$state/before/packages # with their services, for `quorate leave`
 mkdir -p $state
@@ -24,13 +24,8 @@ missing=
 record=
 : > "$mark.next"
 if [ -e "$mark" ]; then
-  if DEBIAN_FRONTEND=noninteractive dpkg --configure -a >&2; then
-    finish
-  else
-    # Some packages were unpacked before those that they depend on.
-    missing=--fix-broken
-    cat "$mark" > "$mark.next"
-  fi
+  missing=$(packages_resume)
+  if [ -z "$missing" ]; then finish; else cat "$mark" > "$mark.next"; fi
 fi
 
 while read -r programs units packages; do
@@ -40,9 +35,8 @@ while read -r programs units packages; do
   missing="$missing $packages"
   # Packages and services that exist already belong to the owner of the host.
   new=
-  for package in $(echo "$packages" | tr '|' ' '); do
-    dpkg-query -s "$package" 2> /dev/null | grep -q '^Status: .* installed$' || new="$new $package"
-  done
+  # shellcheck disable=SC2086 # a list
+  for package in $(packages_named $packages); do package_is_installed "$package" || new="$new $package"; done
   [ -z "$new" ] || record="$record$units$new
 "
   for unit in $(echo "$units" | tr , ' '); do
@@ -76,29 +70,10 @@ END
   export APT_CONFIG="$repository/apt.conf"
 fi
 
-install() {
-  chosen=
-  for names in $missing; do
-    while [ "$names" != "${names#*|}" ] && ! LC_ALL=C apt-cache policy "${names%%|*}" | grep -q 'Candidate: [0-9]'; do names=${names#*|}; done
-    chosen="$chosen ${names%%|*}"
-  done
-  # needrestart would restart services of the host after an upgrade of a library.
-  # shellcheck disable=SC2086 # a list of packages
-  DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 \
-    apt-get install -y -qq --no-install-recommends --no-remove -o DPkg::Lock::Timeout=120 $chosen < /dev/null >&2
-}
-# Waits for another program that updates the lists of packages, for example after a boot. apt itself waits only for the lock of dpkg.
-update() {
-  for _ in 1 2 3 4 5 6 7 8 9 10 11 12; do
-    said=$(LC_ALL=C apt-get update -qq 2>&1) && return
-    case $said in *'Could not get lock'*) sleep 10 ;; *) break ;; esac
-  done
-  echo "$said" >&2
-  return 1
-}
 failed=
 printf %s "$record" >> $installed
-install || { update && install; } || failed=yes
+# shellcheck disable=SC2086 # a list
+packages_install $missing || failed=yes
 [ -z "$archive" ] || sync -f /usr
 finish
 [ -z "$failed" ]

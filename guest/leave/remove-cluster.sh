@@ -155,6 +155,8 @@ ip -4 route flush proto 114 2>/dev/null
 entry=$(sed -n 's/^API_ADDRESS=//p' /etc/quorate/network 2>/dev/null)
 [ -z "$entry" ] || ip address delete "$entry/32" dev lo 2>/dev/null
 rm -rf /run/systemd/network/*.d/quorate.conf /run/systemd/networkd.conf.d/quorate.conf /etc/sysctl.d/90-quorate.conf
+rm -f /etc/needrestart/conf.d/quorate.conf
+[ -e /etc/needrestart/needrestart.conf ] || rmdir /etc/needrestart/conf.d /etc/needrestart 2> /dev/null || true
 
 # 6. Units, programs and configuration. The unit of etcd and of containerd shows to whom they belong, so they are deleted last.
 for unit in $units; do rm -f "$etc/$unit"; done

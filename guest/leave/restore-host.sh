@@ -61,8 +61,7 @@ touch $before/packages
 while read -r units packages; do
   case $units in -|nftables.service) continue ;; esac
   # shellcheck disable=SC2046,SC2086 # lists
-  systemctl is-active --quiet $(echo "$units" | tr , ' ') || dpkg --verify $packages 2>/dev/null | grep -q '^..5.* c /' ||
-    DEBIAN_FRONTEND=noninteractive dpkg --purge $packages < /dev/null > /dev/null 2>&1
+  systemctl is-active --quiet $(echo "$units" | tr , ' ') || packages_have_edits $packages || packages_remove $packages
 done < $before/packages
 
 # 5. The record of the cluster and of the previous state. Other files in this folder belong to the operator, if this is their computer: keys of

@@ -3,7 +3,7 @@
 
 extra_flags() {
   [ ! -e /etc/systemd/system/kubelet.service.d/quorate-flags.conf ] || return 0
-  sed -n 's/^KUBELET_EXTRA_ARGS=//p' /etc/default/kubelet 2>/dev/null | tail -n 1 | tr -d "\"'\\\\"
+  sed -n 's/^KUBELET_EXTRA_ARGS=//p' /etc/default/kubelet /etc/sysconfig/kubelet 2>/dev/null | tail -n 1 | tr -d "\"'\\\\"
 }
 
 # unknown_flag PROGRAM: prints the first flag that this kubelet does not know. It parses its flags before it prints its version.

@@ -21,6 +21,7 @@ read -r release < /proc/sys/kernel/osrelease; echo "kernel $release"
 read -r processor < /proc/sys/kernel/arch || processor=$(uname -m); echo "processor $processor"
 # shellcheck source=/dev/null
 . /etc/os-release; echo "os $PRETTY_NAME"
+command -v apt-get > /dev/null || ! command -v dnf > /dev/null || echo family rhel
 read -r online < /sys/devices/system/cpu/online; echo "online $online"
 [ -r /run/systemd/container ] && read -r container < /run/systemd/container && echo "container $container"
 while read -r key value _; do [ "$key" = MemTotal: ] && echo "memory $value" && break; done < /proc/meminfo

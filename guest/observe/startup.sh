@@ -57,7 +57,7 @@ newer() {
     [ "$changed" -le $((started + 5)) ] || [ "$changed" -gt "$now" ] || echo "stale $program has not read the changed $file"
   done
 }
-newer kubelet /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet
+newer kubelet /var/lib/kubelet/config.yaml /var/lib/kubelet/kubeadm-flags.env /etc/default/kubelet /etc/sysconfig/kubelet
 newer containerd /etc/containerd/config.toml /etc/containerd/quorate.toml
 newer haproxy /etc/haproxy/haproxy.cfg
 newer nginx /etc/nginx/nginx.conf

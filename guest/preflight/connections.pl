@@ -9,7 +9,10 @@ use warnings;
 use Errno qw(EINPROGRESS ECONNREFUSED);
 use IO::Select;
 use Socket;
-use Time::HiRes qw(time);
+use POSIX ();
+
+# A minimal installation has no Time::HiRes.
+sub now { (POSIX::times())[0] / POSIX::sysconf(POSIX::_SC_CLK_TCK()) }
 
 my ($mode, @where) = @ARGV;
 # Larger than a packet in any network.
@@ -47,8 +50,8 @@ sub listen_at {
     $select->add($socket) if bind($socket, pack_sockaddr_in($port, INADDR_ANY)) && listen($socket, 1024);
   }
   print STDERR "listening\n";
-  my $end = time + 60;
-  while (time < $end) {
+  my $end = now() + 60;
+  while (now() < $end) {
     for my $socket ($select->can_read(1)) {
       if ($raw && $socket == $raw) {
         my ($said, $who) = received($raw);
@@ -91,12 +94,12 @@ sub dial {
     $got{$target} = 0;
     $select->add($socket);
   }
-  my ($end, $again) = (time + 2.5, 0);
-  while ((%open || %asked || %sent) && time < $end) {
-    if (time >= $again) {
+  my ($end, $again) = (now() + 2.5, 0);
+  while ((%open || %asked || %sent) && now() < $end) {
+    if (now() >= $again) {
       send($udp, "$hello $_", 0, $sent{$_}) for keys %sent;
       send($raw, $hello, 0, pack_sockaddr_in(0, $_)) for keys %asked;
-      $again = time + 0.5;
+      $again = now() + 0.5;
     }
     for my $socket ($select->can_read(0.2)) {
       if ($raw && $socket == $raw) {

@@ -2,9 +2,10 @@ import { existsSync } from 'node:fs'
 import { open, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { reasonOf } from '../base/reason.js'
+import { sha256 } from '../base/sha256.js'
 import { contained } from '../bundle/contained.js'
 import { lastLine, runProcess } from '../machine/process.js'
-import { sizeAt, withScratch } from './blobs.js'
+import { sizeAt, withScratch, writeBlob } from './blobs.js'
 import { loginFor } from './logins.js'
 import { type Manifest, parseManifest } from './manifest.js'
 import { PullError, pullErrorOf } from './pull-error.js'
@@ -59,6 +60,7 @@ const skopeo = async (client: Client, scratch: string, command: Command, referen
     const error = pullErrorOf(lastLine(result.stderr) || `skopeo ended with status ${result.exit}`, registry)
     throw error.kind === 'refused' && withoutLogin ? new PullError('refused', `${registry} requires a login, but ${withoutLogin}`) : error
   } finally {
+    await rm(join(scratch, 'auth.json'), { force: true })
     await logins.close()
   }
 }
@@ -97,9 +99,16 @@ export const fetchBlobs = (client: Client, reference: Reference, onProgress: (by
       onProgress(bytes)
     }, 500)
     const signal = AbortSignal.any([stalled.signal, ...(client.signal ? [client.signal] : [])])
-    const flags = ['--quiet', '--preserve-digests', '--remove-signatures', `--dest-shared-blob-dir=${join(client.folder, 'blobs')}`]
+    const flags = ['--quiet', '--remove-signatures', `--dest-shared-blob-dir=${join(client.folder, 'blobs')}`]
     try {
-      await skopeo({ ...client, signal }, scratch, 'copy', reference, [`oci:${scratch}:image`, ...flags])
+      const run = (command: Command, more: string[]): Promise<string> => skopeo({ ...client, signal }, scratch, command, reference, more)
+      await run('copy', [`oci:${scratch}:image`, '--preserve-digests', ...flags]).catch(async (error: unknown) => {
+        if (!reasonOf(error).includes('unknown flag: --preserve-digests')) throw error
+        // Before version 1.6, as in Ubuntu 22.04, skopeo keeps the layers but converts the configuration.
+        await run('copy', [`oci:${scratch}:image`, '--dest-oci-accept-uncompressed-layers', ...flags])
+        const bytes = Buffer.from(await run('inspect', ['--config', '--raw']))
+        await writeBlob(client.folder, { digest: `sha256:${sha256(bytes)}`, bytes })
+      })
     } finally {
       clearInterval(watch)
       clearTimeout(stall)

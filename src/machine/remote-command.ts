@@ -21,6 +21,9 @@ export interface RemoteCommand {
  */
 export const asRoot = (user: string): string => `env LC_ALL=C ${user === 'root' ? '' : 'sudo -n '}`
 
+/** In the RHEL family, the secure_path of sudo lacks the folder of the cluster's programs. */
+const withLocalPrograms = 'case :$PATH: in *:/usr/local/bin:*) ;; *) PATH=/usr/local/bin:$PATH ;; esac'
+
 const startMark = (token: string): string => `quorate-start-${token}`
 
 /**
@@ -59,7 +62,7 @@ export const remoteCommand = (words: readonly string[], user: string, timeoutMs:
   const mark = `quorate-exit-255-${token}`
   const start = startMark(token)
   const seconds = Math.ceil(timeoutMs / 1000) + 2
-  const wrapper = `echo ${start}; QUORATE_RUN=${token} timeout -s KILL ${seconds} "$@"; r=$?; [ "$r" -ne 255 ] || echo ${mark} >&2; exit "$r"`
+  const wrapper = `echo ${start}; ${withLocalPrograms}; QUORATE_RUN=${token} timeout -s KILL ${seconds} "$@"; r=$?; [ "$r" -ne 255 ] || echo ${mark} >&2; exit "$r"`
   // One search can miss a process that is being forked, so it is repeated.
   const kill = `for i in 1 2 3; do p=$(grep -lsz '^QUORATE_RUN=${token}$' /proc/[0-9]*/environ | tr -dc '0-9\\n'); [ -z "$p" ] && break; kill -9 $p; done 2>/dev/null; true`
   return {

@@ -16,6 +16,8 @@ export interface MachineFacts {
   container?: string
   /** File with the name servers of the network, if /etc/resolv.conf refers to a local resolver (systemd-resolved). */
   resolvConf?: string
+  /** Absent = the packages and paths of Debian. */
+  family?: 'rhel'
   memoryBytes: number
   /** Free bytes on the file system of /var/lib. */
   diskFreeBytes: number

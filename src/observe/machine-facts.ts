@@ -92,6 +92,7 @@ export const parseMachineFacts = (machine: string, text: string, startedMs: numb
     else if (tag === 'processor') facts.processor = processorName(value)
     else if (tag === 'os') facts.os = value
     else if (tag === 'container') facts.container = value
+    else if (tag === 'family') facts.family = 'rhel'
     else if (tag === 'resolv') facts.resolvConf = value
     else if (tag === 'online') facts.cpus = countOf(value)
     else if (tag === 'memory') facts.memoryBytes = (Number(value) || 0) * 1024

@@ -10,6 +10,13 @@ export interface HostFacts {
   processor: string
   kernel: string
   os: { id: string; version: string; name: string }
+  packageManager: 'apt' | 'dnf' | 'none'
+  /** The version of systemd. 0 = it is not installed. */
+  systemd: number
+  /** Programs that quorate needs before it can install packages. */
+  lacks: string[]
+  /** The number of subnets on the interfaces of a balancer that contain the virtual IP. */
+  coveringRoutes: number
   /** Type of the container if the host is one. Undefined for other hosts. */
   container?: string
   /** ID of the current boot. */
@@ -105,6 +112,10 @@ export const parseHostFacts = (text: string, startedMs: number, endedMs: number)
     processor: processorName(one('processor')),
     kernel: one('kernel'),
     os: { id, version, name: name.join(' ') },
+    packageManager: (['apt', 'dnf'] as const).find((name) => name === one('packages')) ?? 'none',
+    systemd: Number(one('systemd')),
+    lacks: all('lacks'),
+    coveringRoutes: Number(one('covering-routes')),
     ...(container ? { container } : {}),
     bootId: one('boot'),
     cpus: Number(one('cpus')),

@@ -2,6 +2,7 @@ import type { Fleet } from '../machine/fleet.js'
 import { spaceScript } from '../machine/free-space.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
+import { packageScript } from '../machine/package-script.js'
 import { shellQuote } from '../machine/process.js'
 import { type Cluster, etcdMachines, hasVirtualIp, type MachineSpec } from '../model/cluster.js'
 import { guestFile } from '../package.js'
@@ -37,13 +38,14 @@ export const lookAtHost = async (
   machine: Machine,
   { programs, isNew, signal }: LookOptions,
 ): Promise<HostFacts> => {
-  const script = guestScript('preflight/facts.sh', {
+  const script = packageScript('preflight/facts.sh', {
     modules: modulesFor(cluster).join(' '),
     programs: programs.join(' '),
     units: entryUnits.join(' '),
     configs: entryConfigPaths.join(' '),
     disk: etcdMachines(cluster).includes(spec) ? etcdDataDir : '',
     address: isNew && hasVirtualIp(cluster) ? cluster.endpoint.address : '',
+    virtual_ip: managerOn(cluster, spec) ? cluster.endpoint.address : '',
     latency: guestFile('preflight/latency.pl'),
     network: guestFile('preflight/network.pl'),
     firewall: guestFile('services/firewall.sh'),

@@ -1,15 +1,25 @@
 import type { Rule } from './rule.js'
 import type { CommonRule } from './rules/between.js'
 import { clocks, identity, packetSizes, reach } from './rules/between.js'
-import { address, firewalld, firewalldPorts, nameServers, nftSets, ports, virtualIp } from './rules/network.js'
+import { address, coveringRoutes, firewalld, firewalldPorts, nameServers, nftSets, ports, virtualIp } from './rules/network.js'
 import { disk, diskLatency, memory, processors, swap } from './rules/resources.js'
 import { containerdFolders, containers, leftovers, services } from './rules/software.js'
-import { automaticReboot, cgroups, kernel, modules, operatingSystem, overcommitment, processorType, selinux } from './rules/system.js'
+import {
+  automaticReboot,
+  cgroups,
+  firstPrograms,
+  kernel,
+  modules,
+  operatingSystem,
+  overcommitment,
+  processorType,
+  selinux,
+} from './rules/system.js'
 
 export const rules: readonly Rule[] = [
-  ...[operatingSystem, processorType, kernel, modules, cgroups, selinux, automaticReboot],
+  ...[operatingSystem, firstPrograms, processorType, kernel, modules, cgroups, selinux, automaticReboot],
   ...[processors, memory, overcommitment, swap, disk, diskLatency],
-  ...[address, ports, firewalld, firewalldPorts, nftSets, virtualIp, nameServers],
+  ...[address, ports, firewalld, firewalldPorts, nftSets, virtualIp, coveringRoutes, nameServers],
   ...[services, leftovers, containerdFolders, containers],
 ]
 

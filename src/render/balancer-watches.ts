@@ -4,6 +4,8 @@ import { proxyIn } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { guestFile } from '../package.js'
 import { apiServerPort } from './endpoint.js'
+import { nginxUser } from './nginx.js'
+import type { RenderOptions } from './options.js'
 
 /** A service beside the proxy of a virtual IP. quorate-network.service starts it, so that adding it restarts no proxy. */
 interface Watch {
@@ -11,7 +13,7 @@ interface Watch {
   name: string
   description: string
   isNeeded: (cluster: Cluster) => boolean
-  variables: (cluster: Cluster, machine: MachineSpec, timing: Timing) => Record<string, string | number>
+  variables: (cluster: Cluster, machine: MachineSpec, timing: Timing, options: RenderOptions) => Record<string, string | number>
   /** Lines of its unit that remove its effect when it ends. */
   cleanUp: string
 }
@@ -39,8 +41,8 @@ const nginxChecks: Watch = {
   name: 'nginx-checks',
   description: 'Keeps nginx away from API servers that are not ready',
   isNeeded: (cluster) => proxyIn(cluster) === 'nginx' && controlPlanes(cluster).length > 1,
-  variables: (_cluster, _machine, { backendCheck: check }) => ({
-    PROXY_USER: 'www-data',
+  variables: (_cluster, _machine, { backendCheck: check }, { family }) => ({
+    PROXY_USER: nginxUser(family),
     INTERVAL: check.intervalMs / 1000,
     FAST_INTERVAL: check.fastIntervalMs / 1000,
     TIMEOUT: check.timeoutMs / 1000,
@@ -59,13 +61,13 @@ export const balancerWatchUnits = watches.map(unitOf)
 export const balancerWatchUnitsOn = (cluster: Cluster, machine: MachineSpec): string[] => watchesOn(cluster, machine).map(unitOf)
 export const watchesReach = (cluster: Cluster, machine: MachineSpec): boolean => watchesOn(cluster, machine).includes(reach)
 
-export const balancerWatchFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing): ManagedFile[] =>
+export const balancerWatchFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, options: RenderOptions): ManagedFile[] =>
   watchesOn(cluster, machine).flatMap((watch) => {
     const [unit, script] = [unitOf(watch), `${libexec}/${watch.name}`]
     const variables = {
       SERVERS: addressesOf(controlPlanes(cluster)),
       API_PORT: apiServerPort,
-      ...watch.variables(cluster, machine, timing),
+      ...watch.variables(cluster, machine, timing, options),
     }
     const environment = Object.entries(variables).map(([name, value]) => `Environment=${name}=${value}`)
     const content = `[Unit]

@@ -32,6 +32,7 @@ import {
 } from './kubeadm.js'
 import { labResolvPath, renderLabResolv } from './kubelet.js'
 import { kubeletPatchFiles } from './kubelet-patch.js'
+import { needrestartFile } from './needrestart.js'
 import { nginxConfigPath, renderNginx } from './nginx.js'
 import { renderNodeLocal } from './node-local.js'
 import type { RenderOptions } from './options.js'
@@ -64,7 +65,7 @@ const balancerFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, o
   const reload = { unit: `${proxy}.service`, action: 'reload' as const }
   const config: ManagedFile =
     proxy === 'nginx'
-      ? { path: nginxConfigPath, content: renderNginx(cluster, machine, timing), ...reload }
+      ? { path: nginxConfigPath, content: renderNginx(cluster, machine, timing, options), ...reload }
       : {
           path: haproxyConfigPath,
           content: place === 'loopback' ? renderNodeLocal(cluster, machine, timing) : renderHaproxy(cluster, machine, timing),
@@ -75,7 +76,7 @@ const balancerFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, o
   const sessions: ManagedFile[] =
     proxy === 'haproxy' ? [{ path: haproxySessionsPath, content: guestFile('haproxy/shutdown-sessions.lua'), ...reload }] : []
   const proxyFiles = [...sessions, config, renderProxyDropIn(proxy, options), ...socket]
-  const watch = balancerWatchFiles(cluster, machine, timing)
+  const watch = balancerWatchFiles(cluster, machine, timing, options)
   return [...proxyFiles, ...watch, ...(managerOf(cluster)?.files.render(cluster, machine, timing, options) ?? [])]
 }
 
@@ -143,6 +144,7 @@ export const machineFiles = (cluster: Cluster, machine: MachineSpec, timing: Tim
   const isNode = machine.roles.includes('control-plane') || machine.roles.includes('worker')
   const files = [
     ...hostFiles(cluster, machine),
+    ...(options.isHost && options.family === undefined ? [needrestartFile] : []),
     ...balancerFiles(cluster, machine, timing, options),
     ...(isNode ? nodeFiles(cluster, machine, timing, options) : []),
     ...healthGateFiles(cluster, machine, timing),

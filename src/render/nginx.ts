@@ -3,6 +3,9 @@ import { type Cluster, controlPlanes, entriesOf, type MachineSpec } from '../mod
 import { proxyAlivePath, proxyAlivePort, proxyIn } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { apiServerPort, isColocated } from './endpoint.js'
+import type { RenderOptions } from './options.js'
+
+export const nginxUser = (family: RenderOptions['family']): string => (family === 'rhel' ? 'nginx' : 'www-data')
 
 export const nginxConfigPath = '/etc/nginx/nginx.conf'
 
@@ -11,7 +14,12 @@ export const nginxNeedsNonlocalBind = (cluster: Cluster, machine: MachineSpec): 
   proxyIn(cluster) === 'nginx' && isColocated(cluster, machine)
 
 /** nginx.conf of a balancer: the stream module in front of the API servers, and the same health endpoint for keepalived as with haproxy. */
-export const renderNginx = (cluster: Cluster, machine: MachineSpec, timing: Timing): string => {
+export const renderNginx = (
+  cluster: Cluster,
+  machine: MachineSpec,
+  timing: Timing,
+  { family }: Pick<RenderOptions, 'family'> = {},
+): string => {
   const listen = new Set(
     entriesOf(cluster).map(({ address, port }) => `    listen ${isColocated(cluster, machine) ? address : '0.0.0.0'}:${port};`),
   )
@@ -19,8 +27,8 @@ export const renderNginx = (cluster: Cluster, machine: MachineSpec, timing: Timi
   return `# Written by quorate; changes here are overwritten.
 #
 # Open-source nginx has no health checks. quorate-nginx-checks.service makes the firewall reject connections to servers that are not ready.
-include /etc/nginx/modules-enabled/*.conf;
-user www-data;
+include ${family === 'rhel' ? '/usr/share/nginx/modules' : '/etc/nginx/modules-enabled'}/*.conf;
+user ${nginxUser(family)};
 worker_processes 2;
 worker_rlimit_nofile 18000;
 worker_shutdown_timeout 30s;

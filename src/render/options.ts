@@ -9,6 +9,8 @@ export interface RenderOptions {
    * has its own processors. Without this limit, a Go program would spend a quarter of its time waking threads.
    */
   goThreads?: number
+  /** Undefined = the packages and paths of Debian. */
+  family?: 'rhel' | undefined
   /** File with the name servers for pods. Undefined = /etc/resolv.conf. */
   resolvConf?: string
   /** Number of processors of the machine. Absent = enough for a control plane. */

@@ -33,7 +33,7 @@ StartLimitIntervalSec=0
 
 [Service]
 ${environmentLines({ ...http2Environment(timing), ...goEnvironment(options) })}EnvironmentFile=-/var/lib/kubelet/kubeadm-flags.env
-EnvironmentFile=-/etc/default/kubelet
+EnvironmentFile=-/etc/${options.family === 'rhel' ? 'sysconfig' : 'default'}/kubelet
 # For static pods. Without it, the kubelet of a worker logs an error every second.
 ConfigurationDirectory=kubernetes/manifests
 ConfigurationDirectoryMode=0700
@@ -58,7 +58,7 @@ ${kubeletStart(program)}`,
 })
 
 /** After a crash, the proxy restarts within some hundredths of a second, without a limit of attempts. */
-export const renderProxyDropIn = (unit: 'haproxy' | 'nginx', { lab }: RenderOptions): ManagedFile => ({
+export const renderProxyDropIn = (unit: 'haproxy' | 'nginx', { lab, family }: RenderOptions): ManagedFile => ({
   path: `${units}/${unit}.service.d/quorate.conf`,
   unit: `${unit}.service`,
   content: `[Unit]
@@ -75,7 +75,7 @@ ${
 RuntimeDirectoryPreserve=yes
 # haproxy logs to the journal. Without its separate log socket, no mount namespace is created at each start.
 BindReadOnlyPaths=
-`
+${family === 'rhel' ? '# The check of the distribution would not get the socket.\nExecStartPre=\n' : ''}`
     : `# No configuration check at each start, which would take time: quorate writes a valid configuration.
 ExecStartPre=
 # Debian's unit allows 5 s for a graceful stop that itself takes up to 5 s, so a stop with open connections could count as failed.

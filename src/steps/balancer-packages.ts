@@ -1,4 +1,5 @@
 import { guestScript } from '../machine/guest-script.js'
+import { packageScript } from '../machine/package-script.js'
 import { pick } from '../machine/ssh-fleet.js'
 import { balancers } from '../model/cluster.js'
 import { type Problem, ProblemError, problem, problemError } from '../model/problem.js'
@@ -54,16 +55,16 @@ const parametersFor = (ctx: StepContext, machine: string) => {
 const failed = (machine: string, stderr: string): ProblemError =>
   problemError('packages-not-updated', { output: stderr.trim().slice(-600) }, { machine })
 
-const askApt = async (ctx: StepContext, machine: string, refresh: boolean): Promise<string> => {
-  const script = guestScript('install/newer-packages.sh', { ...parametersFor(ctx, machine), refresh: refresh ? 'yes' : '', unit })
+const askHost = async (ctx: StepContext, machine: string, refresh: boolean): Promise<string> => {
+  const script = packageScript('install/newer-packages.sh', { ...parametersFor(ctx, machine), refresh: refresh ? 'yes' : '', unit })
   const { exit, stdout, stderr } = await ctx.fleet.machine(machine).sh(script, { timeoutMs: lookMs, allowFailure: true })
   if (exit !== 0) throw failed(machine, stderr)
   return stdout
 }
 
-/** Asks apt for newer versions of the packages of a load balancer. `refresh` reads the package lists first. Throws packages-not-updated. */
+/** Asks for newer versions of the packages of a load balancer. `refresh` reads the package lists first. Throws packages-not-updated. */
 export const findPackageUpdate = async (ctx: StepContext, machine: string, refresh: boolean): Promise<PackageUpdate> =>
-  parsePackageUpdate(await askApt(ctx, machine, refresh))
+  parsePackageUpdate(await askHost(ctx, machine, refresh))
 
 /**
  * The units that stop during the update. A manager that can hold the address alone continues if no other balancer runs. One that needs a
@@ -89,12 +90,12 @@ export const updateBalancerPackages: StepWork = {
   },
   run: async (ctx, machine) => {
     const { services, packages } = parametersFor(ctx, machine)
-    const said = await askApt(ctx, machine, false)
+    const said = await askHost(ctx, machine, false)
     const newer = parsePackageUpdate(said).packages.map(({ name }) => name)
     const own = new Set([...packages.split(' '), ...(said.match(/(?<=^Part )\S+/gm) ?? [])])
     const { units, problem: refusal } = await handOver(ctx, machine)
     if (refusal) throw new ProblemError(refusal)
-    const script = guestScript('install/update-balancer.sh', {
+    const script = packageScript('install/update-balancer.sh', {
       services,
       // apt would mark other packages, which these depend on, as installed by hand.
       packages: [...own].filter((name) => newer.includes(name)).join(' '),

@@ -7,6 +7,8 @@ export interface BalancerOptions {
   lab: boolean
   /** Interface of this machine whose subnet contains the virtual IP. */
   iface: string
+  /** Undefined = the units of Debian. */
+  family?: 'rhel' | undefined
 }
 
 /** What a manager has on each balancer. */

@@ -8,6 +8,8 @@ export interface Packages {
   sources: readonly string[]
   /** Services of other packages that Debian would start with them. They stay off. */
   unusedUnits: readonly string[]
+  /** The programs choose the interface for the virtual IP themselves, by the routes of the host. */
+  findsInterface?: boolean
   /** Files that the programs write outside of their own folders. */
   writes: readonly string[]
   /** Script in guest/ that stops the manager and deletes its files, if they belong to quorate. A part of guest/leave/remove-cluster.sh. */

@@ -63,6 +63,17 @@ const pushed = async (tag: string, processors?: string[], registry = plain) => {
 }
 
 describe('a pull', () => {
+  it('keeps the digest with a skopeo that has no --preserve-digests', async () => {
+    const [bin, image] = [folder(), makeImage(folder())]
+    const name = `docker://${plain.host}/web:old`
+    await run('skopeo', 'copy', '--format=v2s2', '--dest-tls-verify=false', `oci-archive:${image.archive}`, name)
+    const digest = `sha256:${sha256(await run('skopeo', 'inspect', '--raw', '--tls-verify=false', name))}`
+    const refuse = `case "$*" in *--preserve-digests*) echo 'time="now" level=fatal msg="unknown flag: --preserve-digests"' >&2; exit 1 ;; esac`
+    writeFileSync(join(bin, 'skopeo'), `#!/bin/sh\n${refuse}\nexec /usr/bin/skopeo "$@"\n`, { mode: 0o755 })
+    vi.stubEnv('PATH', `${bin}:${process.env.PATH}`)
+    expect(await (await startServer()).pull(plain.host, 'old')).toBe(digest)
+  })
+
   it('downloads the layers of one platform once for all machines, and keeps the digest of the index', async () => {
     const [server, image] = await Promise.all([startServer(), pushed('multi', [otherProcessor, ownProcessor()])])
     const versions = ['multi', 'multi', 'multi', image.digest, image.digest]

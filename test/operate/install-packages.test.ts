@@ -3,7 +3,7 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { guestScript } from '../../src/machine/guest-script.js'
+import { packageScript } from '../../src/machine/package-script.js'
 
 const wanted = 'haproxy haproxy.service haproxy\nkeepalived keepalived.service keepalived\nnft nftables.service nftables\nsocat - socat'
 
@@ -16,7 +16,7 @@ describe('packages on a host in use', () => {
   }
   const run = (): string[] => {
     writeFileSync(join(dir, 'log'), '')
-    const script = guestScript('install/packages.sh', { wanted, archive: '' }).replace('state=/var/lib/quorate', `state=${dir}`)
+    const script = packageScript('install/packages.sh', { wanted, archive: '' }).replace('state=/var/lib/quorate', `state=${dir}`)
     try {
       execFileSync('/bin/sh', [], { input: script, env: { PATH: `${dir}:${dir}/tools` }, stdio: ['pipe', 'pipe', 'pipe'] })
     } catch {

@@ -17,6 +17,7 @@ import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { installedPrograms } from '../../src/bundle/pins.js'
 import { guestScript } from '../../src/machine/guest-script.js'
+import { packageScript } from '../../src/machine/package-script.js'
 import { removalScript } from '../../src/operate/reconcile/remove-cluster.js'
 import { mayMount } from '../machine/may-mount.js'
 
@@ -28,7 +29,7 @@ const install = guestScript('install/remember-host.sh', {
   units: 'haproxy.service containerd.service',
 })
 const remove = removalScript(['ours'])
-const restore = guestScript('leave/restore-host.sh')
+const restore = packageScript('leave/restore-host.sh')
 
 /** Programs that would change this computer. Running services are files in /run/active. */
 const programs: Record<string, string> = {

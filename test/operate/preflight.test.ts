@@ -36,7 +36,7 @@ const hosts = (cluster: Cluster, more: Record<string, string> = {}, away = '', d
     if (script.includes('/member/wal')) return { stdout: logOf(data[name] ?? 0) }
     if (!script.includes('guest/preflight/facts.sh')) return {}
     const clock = `clock ${Date.now()}000000`
-    const system = `processor ${processor}\nkernel 6.1.0\nos debian 12 Debian\nboot ${name}\ncpus 4\nmemory 8000000\nswap 0\ndisk 50000000000\ncgroup cgroup2fs`
+    const system = `processor ${processor}\nkernel 6.1.0\nos debian 12 Debian\npackages apt\nsystemd 252\nboot ${name}\ncpus 4\nmemory 8000000\nswap 0\ndisk 50000000000\ncgroup cgroup2fs`
     const network = `ip [{"ifname":"eth0","mtu":1500,"addr_info":[{"family":"inet","local":"${address}","prefixlen":24}]}]\nname-server 10.0.0.1 yes`
     return { stdout: [clock, system, network, largeDisk, more[name] ?? '', clock].join('\n') }
   })

@@ -16,6 +16,8 @@ const printed = `clock 1700000000000000000
 processor x86_64
 kernel 6.1.0-32-amd64
 os debian 12 Debian GNU/Linux 12 (bookworm)
+packages apt
+systemd 252
 boot aaaa
 cpus 4
 memory 8000000
@@ -89,10 +91,14 @@ it('measures each disk on which quorate and Kubernetes write', () => {
 })
 
 const debian = { id: 'debian', version: '12', name: 'Debian' }
+const rocky = { os: { id: 'rocky', version: '9.4', name: 'Rocky Linux' }, packageManager: 'dnf' } as const
 const cases: [Partial<HostFacts> | string, string[]][] = [
-  [{ os: { ...debian, version: '11' } }, ['operating-system-unsupported']],
-  [{ os: { id: 'rocky', version: '9.4', name: 'Rocky Linux' } }, ['operating-system-unsupported']],
-  [{ os: { id: 'ubuntu', version: '24.04', name: 'Ubuntu' } }, []],
+  [{ os: { ...debian, version: '11' }, systemd: 247 }, ['operating-system-unsupported']],
+  [{ os: { id: 'alpine', version: '3', name: 'Alpine' }, packageManager: 'none' }, ['operating-system-unsupported']],
+  [rocky, ['operating-system-not-tried (warning)']],
+  [{ ...rocky, systemd: 239 }, ['operating-system-unsupported']],
+  [{ ...rocky, lacks: ['perl'], selinux: true }, ['operating-system-not-tried (warning)', 'host-lacks-programs', 'selinux-enforcing']],
+  [{ os: { id: 'ubuntu', version: '24.04', name: 'Ubuntu' } }, ['operating-system-not-tried (warning)']],
   [{ processor: 'arm64' }, []],
   [{ processor: 'riscv64' }, ['processor-type-differs']],
   [{ kernel: '5.10.0-30-amd64' }, ['kernel-too-old']],

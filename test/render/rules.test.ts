@@ -253,3 +253,15 @@ describe('cluster objects', () => {
     expect(JSON.stringify(find(stacked(), 'DaemonSet', 'probe'))).toContain('"automountServiceAccountToken":false')
   })
 })
+
+it('a host of the RHEL family gets the paths, users and unit types of its packages', () => {
+  const textOf = (balancer, family) => {
+    const cluster = { ...stacked(), balancer }
+    const files = cluster.machines.flatMap((one) => machineFiles(cluster, one, fast, { lab: false, isHost: true, iface: 'eth0', family }))
+    return files.map(({ path, content }) => `${path}\n${content}`).join('\n')
+  }
+  const ofDebian = /www-data|modules-enabled|\/etc\/default|needrestart/g
+  expect(new Set(textOf('nginx-keepalived', undefined).match(ofDebian)).size).toBe(4)
+  expect(textOf('nginx-keepalived', 'rhel').match(ofDebian)).toBeNull()
+  expect(textOf('haproxy-keepalived', 'rhel')).toMatch(/haproxy.service.d.*^ExecStartPre=$.*keepalived.service.d.*^Type=exec$/ms)
+})

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { fakeFleet } from '../../src/machine/fake.js'
-import { guestScript } from '../../src/machine/guest-script.js'
+import { packageScript } from '../../src/machine/package-script.js'
 import { parsePackageUpdate, updateBalancerPackages } from '../../src/steps/balancer-packages.js'
 import type { StepContext } from '../../src/steps/context.js'
 import { entryConfigPaths } from '../../src/steps/units.js'
@@ -83,7 +83,7 @@ describe('an update of the packages of a load balancer', () => {
   }
   const run = (path: string, parameters: Record<string, string>): { exit: number; calls: string[]; stderr: string } => {
     writeFileSync(join(dir, 'log'), '')
-    const input = guestScript(path, {
+    const input = packageScript(path, {
       packages: 'haproxy keepalived',
       sources: '',
       services: 'haproxy:/usr/sbin/haproxy keepalived:/usr/sbin/keepalived',

@@ -5,7 +5,7 @@ import { outputFlag, printStructured } from '../output/format.js'
 
 export const untestedFlag: FlagSpec = {
   flags: '--allow-untested-os',
-  about: 'Accept hosts with an operating system that was not tested',
+  about: 'Accept any operating system on the hosts, and SELinux in enforcing mode',
 }
 
 export const preflight = defineCommand({

@@ -4,10 +4,33 @@ import type { CodeEntries } from '../problem.js'
 export const preflightCodes = {
   'Q4201 operating-system-unsupported': {
     title: 'Operating system not supported',
-    message: '{os} is not supported',
-    remedy: 'install Debian 12 or 13, or Ubuntu 22.04, 24.04 or 26.04. To try this system anyway: quorate apply --allow-untested-os',
-    explain: `quorate installs packages with apt and relies on the versions of systemd, haproxy and nftables of these systems.
+    message: '{os} is not supported: {reason}',
+    remedy: 'install Debian 12 or 13. To try this system anyway: quorate apply --allow-untested-os',
+    explain: `quorate installs packages with apt or dnf, and relies on recent versions of systemd, haproxy and nftables.
 On other systems, the installation could fail in the middle.`,
+    exit: 1,
+  },
+  'Q4230 operating-system-not-tried': {
+    title: 'Operating system not tried',
+    message: '{os} has what quorate needs, but quorate was not tried on it',
+    remedy: 'rehearse on hosts that serve nobody. If something fails, please send the archive of: quorate report',
+    explain: `quorate was tried on Debian 12 and 13. For Ubuntu 22.04 and later, and for RHEL, Rocky Linux and AlmaLinux 9 and 10,
+it follows their documentation. --allow-untested-os hides this warning.`,
+    exit: 1,
+  },
+  'Q4231 host-lacks-programs': {
+    title: 'Programs missing on the host',
+    message: 'the host lacks {programs}',
+    remedy: 'run on {machine}: {command}',
+    explain: `quorate needs these programs to inspect a host and to record a change, which it does before it installs anything.
+It installs all other programs itself.`,
+    exit: 1,
+  },
+  'Q4232 virtual-ip-in-several-subnets': {
+    title: 'Several routes cover the virtual IP',
+    message: 'several subnets of this host contain {address}, so Pacemaker may not know which interface gets it',
+    remedy: 'remove all routes but one from the output of: ip route list match {address} scope link. Or use keepalived',
+    explain: 'The agent IPaddr2 finds the interface by these routes. From resource-agents 4.16 on, it fails if it cannot decide.',
     exit: 1,
   },
   'Q4202 processor-type-differs': {
@@ -20,7 +43,8 @@ On other systems, the installation could fail in the middle.`,
   'Q4203 kernel-too-old': {
     title: 'Kernel too old',
     message: 'the host runs Linux {kernel}, but kube-proxy needs {needs} or newer',
-    remedy: 'upgrade the kernel and restart the host: apt-get install linux-image-generic (Ubuntu) or linux-image-amd64 (Debian)',
+    remedy:
+      'upgrade the kernel and restart the host: apt-get install linux-image-generic (Ubuntu) or linux-image-amd64 (Debian), or dnf upgrade kernel',
     explain: 'kube-proxy forwards connections to Services with nftables, which requires a newer kernel.',
     exit: 1,
   },
@@ -30,7 +54,8 @@ On other systems, the installation could fail in the middle.`,
     remedy:
       'if the kernel was upgraded, restart the host, because the upgrade may have removed the modules of the running kernel. Then try: modprobe -a {modules}',
     explain: `Containers need overlay, pods and Services need the others. Some kernels for small virtual machines do not
-include them. On Ubuntu they are in the package linux-modules-extra-$(uname -r).`,
+include them. On Ubuntu they are in the package linux-modules-extra-$(uname -r), in the RHEL family in
+kernel-modules-extra-$(uname -r).`,
     exit: 1,
   },
   'Q4205 cgroup-version-1': {
@@ -42,16 +67,18 @@ include them. On Ubuntu they are in the package linux-modules-extra-$(uname -r).
   },
   'Q4206 selinux-enforcing': {
     title: 'SELinux is enforcing',
-    message: 'SELinux is in enforcing mode, which was not tested with quorate',
-    remedy: 'if pods cannot read their volumes, find the reason with: ausearch -m avc. To only log violations: setenforce 0',
-    explain: 'Debian and Ubuntu do not use SELinux by default. It may deny containers access to files of the host.',
+    message: 'SELinux is in enforcing mode, now or after the next boot, which was not tried with quorate',
+    remedy: "run on {machine}: setenforce 0 && sed -i 's/^SELINUX=enforcing/SELINUX=permissive/' /etc/selinux/config",
+    explain: `The documentation of kubeadm asks for the permissive mode, because containers need files of the host. In the RHEL family,
+the policy also confines haproxy and keepalived, so this is an error there. If you have your own policy, add --allow-untested-os,
+and look for denials with: ausearch -m avc`,
     exit: 1,
   },
   'Q4228 host-reboots-itself': {
     title: 'Host reboots by itself',
-    message: 'unattended-upgrades reboots this host {when}, without regard to the other machines',
+    message: 'automatic updates reboot this host {when}, without regard to the other machines',
     remedy:
-      'set Unattended-Upgrade::Automatic-Reboot to "false" in /etc/apt/apt.conf.d/ on {machine}. To reboot one machine after another: quorate machine reboot --all',
+      'set Unattended-Upgrade::Automatic-Reboot to "false" in /etc/apt/apt.conf.d/ on {machine}, or reboot to never in /etc/dnf/automatic.conf. To reboot one machine after another: quorate machine reboot --all',
     explain: `If several machines reboot at the same time, etcd loses its quorum and the API stops, also with three control planes.
 quorate machine reboot moves pods, the etcd leader and the virtual IP first, and waits for each machine.
 

@@ -106,7 +106,14 @@ export const openSession = async ({ cluster, fleet, state }: Omit<Target, 'lab'>
     const processors = seen.cpus > 0 ? { processors: seen.cpus } : {}
     // A container shares its kernel with others, so kubelet and containerd must not change settings of the whole kernel.
     const resolvConf = seen.resolvConf ? { resolvConf: seen.resolvConf } : {}
-    return { lab: seen.container !== undefined, isHost: true, iface: interfaceOf(seen, cluster, spec), ...processors, ...resolvConf }
+    return {
+      lab: seen.container !== undefined,
+      isHost: true,
+      family: seen.family,
+      iface: interfaceOf(seen, cluster, spec),
+      ...processors,
+      ...resolvConf,
+    }
   }
   const unreachable = new Set(options.unreachable)
   const facts = memo(async (name: string): Promise<MachineFacts> => {

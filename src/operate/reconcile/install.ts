@@ -3,6 +3,7 @@ import { installedPrograms } from '../../bundle/pins.js'
 import type { Fleet } from '../../machine/fleet.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
+import { packageScript } from '../../machine/package-script.js'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
 import { proxyIn } from '../../model/proxy.js'
@@ -11,7 +12,7 @@ import { entryUnits } from '../../steps/units.js'
 import type { VirtualIpManager } from '../../virtual-ip/manager.js'
 import type { Packages } from '../../virtual-ip/packages.js'
 
-/** Debian packages of control planes, balancers and workers: a program, its service, and the packages. The names are the same on Ubuntu. */
+/** Debian packages of control planes, balancers and workers: a program, its service, and the packages. guest/packages has the names of other systems. */
 const packages: readonly string[] = [
   'haproxy haproxy.service haproxy',
   'nft nftables.service nftables',
@@ -73,7 +74,7 @@ const sendPackages = async (machine: Machine, wanted: Packages, emit: Emit, sign
   return labArchive
 }
 
-/** Records the state of the host for `quorate leave`, then installs missing Debian packages, without changes to running services. */
+/** Records the state of the host for `quorate leave`, then installs missing packages, without changes to running services. */
 export const installPackages = async (
   cluster: Cluster,
   fleet: Fleet,
@@ -90,6 +91,6 @@ export const installPackages = async (
       settings: settings.join(' '),
       written: filesOfManagers.join(' '),
       units: [...entryUnits, 'containerd.service'].join(' '),
-    }) + guestScript('install/packages.sh', { wanted: packagesFor(cluster, spec).join('\n'), archive })
+    }) + packageScript('install/packages.sh', { wanted: packagesFor(cluster, spec).join('\n'), archive })
   await machine.sh(script, { timeoutMs: 600_000 })
 }

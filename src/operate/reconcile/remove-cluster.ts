@@ -1,6 +1,7 @@
 import { installedPrograms } from '../../bundle/pins.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
+import { packageScript } from '../../machine/package-script.js'
 import { guestFile } from '../../package.js'
 import { filesOfManagers } from '../../steps/packaged-programs.js'
 import { entryUnits } from '../../steps/units.js'
@@ -24,7 +25,7 @@ export const removalScript = (authorities: readonly string[]): string =>
 /** Removes all parts of a cluster from a host, and restores the previous state. `authorities` identifies the cluster. */
 export const removeCluster = async (machine: Machine, authorities: readonly string[]): Promise<void> => {
   await machine.sh(removalScript(authorities), { timeoutMs: 600_000 })
-  await machine.sh(guestScript('leave/restore-host.sh'), { timeoutMs: 600_000 })
+  await machine.sh(packageScript('leave/restore-host.sh'), { timeoutMs: 600_000 })
 }
 
 /** Number of Docker's containers that `removeCluster` has to restart, because the containerd of the host's owner cannot take them over. */

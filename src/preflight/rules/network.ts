@@ -1,6 +1,7 @@
 import { balancers, type Cluster, hasVirtualIp, machineSubnets, nodes } from '../../model/cluster.js'
 import { carries } from '../../observe/machine-facts.js'
 import { firewallPortsOn } from '../../render/firewall-ports.js'
+import { managerOn } from '../../steps/packaged-programs.js'
 import { entryUnitsOf } from '../../steps/units.js'
 import type { HostFacts } from '../facts.js'
 import { type NeededPort, portsOn } from '../ports.js'
@@ -82,4 +83,10 @@ export const virtualIp: Rule = (subject) => {
   const { cluster, facts } = subject
   if (!facts.virtualIpHolder) return []
   return [error(subject, 'virtual-ip-in-use', { address: cluster.endpoint.address, holder: facts.virtualIpHolder })]
+}
+
+export const coveringRoutes: Rule = (subject) => {
+  const { cluster, machine, facts } = subject
+  const isAmbiguous = facts.coveringRoutes > 1 && managerOn(cluster, machine)?.packages.findsInterface
+  return isAmbiguous ? [warning(subject, 'virtual-ip-in-several-subnets', { address: cluster.endpoint.address })] : []
 }

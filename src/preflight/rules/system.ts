@@ -1,18 +1,54 @@
 import { isOlderKernel, type KernelVersion } from '../../base/kernel.js'
 import { supportedProcessors } from '../../base/processor.js'
 import { nodes } from '../../model/cluster.js'
+import type { HostFacts } from '../facts.js'
 import { error, type Rule, warning } from '../rule.js'
 
-/** Names and versions as in os-release(5). */
-export const supportedSystems: Readonly<Record<string, readonly string[]>> = {
-  debian: ['12', '13'],
-  ubuntu: ['22.04', '24.04', '26.04'],
+/** The oldest release of each known system that has the versions that quorate needs, by its name in os-release(5). */
+export const oldestReleases: Readonly<Record<string, string>> = {
+  debian: '12',
+  ubuntu: '22.04',
+  rhel: '9',
+  rocky: '9',
+  almalinux: '9',
+  centos: '9',
+}
+
+const triedSystems = ['debian 12', 'debian 13']
+
+/** That of Ubuntu 22.04. Systems with an older one also have an haproxy and an nftables that are too old. */
+const oldestSystemd = 249
+
+const whyUnsupported = ({ packageManager, systemd }: HostFacts): string | undefined => {
+  if (packageManager === 'none') return 'it has neither apt nor dnf'
+  return systemd >= oldestSystemd
+    ? undefined
+    : `it has ${systemd ? `systemd ${systemd}` : 'no systemd'}, and quorate needs systemd ${oldestSystemd} or newer`
 }
 
 export const operatingSystem: Rule = (subject) => {
-  const { os } = subject.facts
-  if (subject.allowUntestedOs || supportedSystems[os.id]?.includes(os.version)) return []
-  return [error(subject, 'operating-system-unsupported', { os: os.name || os.id || 'an unknown system' })]
+  const { id, version, name } = subject.facts.os
+  const [os, reason] = [name || id || 'an unknown system', whyUnsupported(subject.facts)]
+  if (subject.allowUntestedOs) return []
+  if (reason) return [error(subject, 'operating-system-unsupported', { os, reason })]
+  return triedSystems.includes(`${id} ${version}`) ? [] : [warning(subject, 'operating-system-not-tried', { os })]
+}
+
+/** The packages with a program. A minimal installation of the RHEL family has no Perl, and each module is a package. */
+const packagesWith: Readonly<Record<'apt' | 'dnf', Readonly<Record<string, string>>>> = {
+  apt: { awk: 'mawk', find: 'findutils', flock: 'util-linux', ip: 'iproute2', ss: 'iproute2', perl: 'perl-base' },
+  dnf: {
+    ...{ awk: 'gawk', find: 'findutils', flock: 'util-linux', ip: 'iproute', ss: 'iproute' },
+    perl: 'perl-interpreter perl-Errno perl-Fcntl perl-IO perl-IPC-Open3 perl-POSIX perl-Socket',
+  },
+}
+
+export const firstPrograms: Rule = (subject) => {
+  const { lacks, packageManager } = subject.facts
+  if (lacks.length === 0 || packageManager === 'none') return []
+  const packages = [...new Set(lacks.map((name) => packagesWith[packageManager][name] ?? name))].join(' ')
+  const command = `${packageManager === 'apt' ? 'apt-get' : 'dnf'} install -y ${packages}`
+  return [error(subject, 'host-lacks-programs', { programs: lacks.join(', '), command })]
 }
 
 export const processorType: Rule = (subject) => {
@@ -40,9 +76,13 @@ export const modules: Rule = (subject) => {
 export const cgroups: Rule = (subject) =>
   subject.facts.cgroupVersion === 2 || subject.facts.container ? [] : [error(subject, 'cgroup-version-1')]
 
-export const selinux: Rule = (subject) => (subject.facts.selinux ? [warning(subject, 'selinux-enforcing')] : [])
+/** The policy of the RHEL family confines haproxy and keepalived, which could neither use their sockets nor run their scripts. */
+export const selinux: Rule = (subject) => {
+  const { selinux, packageManager } = subject.facts
+  return selinux ? [(packageManager === 'dnf' && !subject.allowUntestedOs ? error : warning)(subject, 'selinux-enforcing')] : []
+}
 
-/** unattended-upgrades does not wait for other machines. With the default settings, it never reboots. */
+/** unattended-upgrades and dnf-automatic do not wait for other machines. With the default settings, they never reboot. */
 export const automaticReboot: Rule = (subject) => {
   const { rebootsAt } = subject.facts
   if (!rebootsAt) return []

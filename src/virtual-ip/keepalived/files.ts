@@ -15,7 +15,11 @@ const restartMs = (timing: Timing): number => Math.ceil((masterDownMs(timing, 1)
  * itself restarts its child process. If it restarts after the takeover, there is no outage. So the restart is delayed, and a killed child
  * process ends keepalived.
  */
-export const renderKeepalivedDropIn = (proxy: string, timing: Timing, { lab }: Pick<BalancerOptions, 'lab'>): ManagedFile => ({
+export const renderKeepalivedDropIn = (
+  proxy: string,
+  timing: Timing,
+  { lab, family }: Pick<BalancerOptions, 'lab' | 'family'>,
+): ManagedFile => ({
   path: '/etc/systemd/system/keepalived.service.d/quorate.conf',
   unit: 'keepalived.service',
   content: `[Unit]
@@ -25,7 +29,7 @@ After=quorate-network.service ${proxy}.service
 StartLimitIntervalSec=0
 
 [Service]
-ExecStart=
+${family === 'rhel' ? '# The unit of the distribution expects a program that forks.\nType=exec\nPIDFile=\n' : ''}ExecStart=
 ExecStart=/usr/sbin/keepalived --dont-fork --dont-respawn $DAEMON_ARGS
 Restart=always
 # Restart only after a standby has taken over, because keepalived removes the address when it starts.

@@ -14,6 +14,7 @@ export const packages: Packages = {
   // Most of their code is in libraries, and the programs do not require the same version of these.
   sources: ['corosync', 'kronosnet', 'libqb', 'pacemaker', 'resource-agents'],
   unusedUnits: ['logd.service'],
+  findsInterface: true,
   writes: [],
   leave: 'virtual-ip/pacemaker/leave.sh',
   otherUse: { find: 'virtual-ip/pacemaker/other-use.sh', free: 'virtual-ip/pacemaker/free.sh' },

@@ -4,7 +4,7 @@ import { nodeAddressOf } from '../../../doctor/live/topology.js'
 import { pacemakerRuns } from '../../../doctor/pacemaker/hosts.js'
 import { pkiDir } from '../../../model/managed-file.js'
 import { processOf, programOf, type Survey, type SurveyedHost } from '../../../model/survey.js'
-import { supportedSystems } from '../../../preflight/rules/system.js'
+import { oldestReleases } from '../../../preflight/rules/system.js'
 import { type Draft, hostsWith, type Obstacle } from './draft.js'
 import { flaggedComponents } from './flag-files.js'
 import { staticPods } from './kubeadm-defaults.js'
@@ -89,11 +89,14 @@ export const checkFoundation = (draft: Draft): string => {
     const [runtime] = containerRuntimeVersion.split(':')
     const { os, processor } = host.live
     const [system = '', release = ''] = os.split(' ')
-    const releases = supportedSystems[system]
-    if (!releases)
-      refuse(`it runs ${os}, and quorate installs on Debian and Ubuntu`, 'join such a machine with kubeadm, and remove this one')
-    else if (Number.parseFloat(release) < Number(releases[0]))
-      refuse(`it runs ${os}, and quorate needs ${releases[0]} or later`, 'upgrade its operating system')
+    const oldest = oldestReleases[system]
+    if (!oldest)
+      refuse(
+        `it runs ${os}, and quorate takes over Debian, Ubuntu and the RHEL family`,
+        'join such a machine with kubeadm, and remove this one',
+      )
+    else if (Number.parseFloat(release) < Number(oldest))
+      refuse(`it runs ${os}, and quorate needs ${oldest} or later`, 'upgrade its operating system')
     if (!supportedProcessors.includes(processor))
       refuse(`its processor is ${processor}, and quorate has programs for ${supportedProcessors.join(' and ')}`, 'remove this machine')
     if (runtime !== 'containerd')
