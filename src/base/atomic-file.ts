@@ -42,6 +42,12 @@ export const moveIntoPlace = async (from: string, to: string): Promise<void> => 
   await syncPath(dirname(to))
 }
 
+/** Node does not say to which file it could not write. */
+export const withPath = (error: unknown, path: string): unknown => {
+  const { code, path: known } = (error ?? {}) as NodeJS.ErrnoException
+  return (code === 'ENOSPC' || code === 'EDQUOT') && known === undefined ? Object.assign(error as Error, { path }) : error
+}
+
 /** Writes a temporary file next to `path`, then calls `place`, which renames it. Removes the temporary file if either fails. */
 const writeBeside = async <T>(
   path: string,
@@ -57,7 +63,7 @@ const writeBeside = async <T>(
     return result
   } catch (error) {
     await rm(beside, { force: true }).catch(() => undefined)
-    throw error
+    throw withPath(error, path)
   }
 }
 

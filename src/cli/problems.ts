@@ -1,5 +1,6 @@
 import { describe } from '../model/codes.js'
 import { type Position, type Problem, ProblemError, problem } from '../model/problem.js'
+import { ownDiskProblem } from '../run/own-disk.js'
 import { sourceLine } from './source-line.js'
 import type { Palette } from './style.js'
 
@@ -62,14 +63,6 @@ export const problemErrorsOf = (thrown: unknown): ProblemError[] => {
   if (thrown instanceof ProblemError) return [thrown]
   if (thrown instanceof AggregateError) return thrown.errors.flatMap(problemErrorsOf)
   return []
-}
-
-/** A full disk or missing permissions on this computer are not defects. */
-const ownDiskProblem = (thrown: unknown): Problem | undefined => {
-  if (!(thrown instanceof Error)) return undefined
-  const { code = '', path, syscall = 'write', message } = thrown as NodeJS.ErrnoException
-  if (['ENOSPC', 'EDQUOT'].includes(code)) return problem('disk-full', { command: syscall, said: message }, { machine: 'this computer' })
-  return path && ['EACCES', 'EPERM', 'EROFS'].includes(code) ? problem('file-access-failed', { file: path, reason: message }) : undefined
 }
 
 /** The problems in a thrown value. An error without a code is a defect of quorate: unexpected-error. */

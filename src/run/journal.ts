@@ -1,7 +1,11 @@
 import { randomBytes } from 'node:crypto'
 import { type FileHandle, mkdir, open } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { withPath } from '../base/atomic-file.js'
+import { reasonOf } from '../base/reason.js'
 import type { Emit, Event, EventBody } from '../model/event.js'
+import { problem } from '../model/problem.js'
+import { ownDiskProblem } from './own-disk.js'
 
 type Listener = (event: Event) => void
 
@@ -54,22 +58,29 @@ const endsWithinLine = async (file: FileHandle): Promise<boolean> => {
   return size > 0 && (await file.read(last, 0, 1, size - 1)).bytesRead === 1 && last.toString() !== '\n'
 }
 
-/** Omits progress events. */
-export const openJournal = async (path: string, run: Pick<Run, 'listen'>): Promise<Journal> => {
+/** Omits progress events. A line that cannot be written does not stop the work, but the first one is a warning. */
+export const openJournal = async (path: string, run: Pick<Run, 'listen' | 'emit'>): Promise<Journal> => {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
   const file = await open(path, 'a+', 0o600)
   if (await endsWithinLine(file)) await file.appendFile('\n')
   let tail: Promise<unknown> = Promise.resolve()
+  let hasWarned = false
+  const warn = (error: unknown): void => {
+    if (hasWarned) return
+    hasWarned = true
+    const found = ownDiskProblem(withPath(error, path)) ?? problem('file-access-failed', { file: path, reason: reasonOf(error) })
+    run.emit({ type: 'warned', problem: { ...found, severity: 'warning' } })
+  }
   const stop = run.listen((event) => {
     if (event.type === 'step.progress') return
     const line = `${JSON.stringify(event)}\n`
-    tail = tail.then(() => file.appendFile(line)).catch(() => undefined)
+    tail = tail.then(() => file.appendFile(line)).catch(warn)
   })
   return {
     close: async () => {
       stop()
       await tail
-      await file.sync().catch(() => undefined)
+      await file.sync().catch(warn)
       await file.close()
     },
   }

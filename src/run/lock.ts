@@ -18,7 +18,10 @@ export const takeLock = async (path: string, verb: string, now: () => Date): Pro
   const held = await tryProcessLock(resolve(path))
   if (!held) throw lockedBy(await readFile(path, 'utf8').then(parseOwner, () => undefined), now())
   const owner = thisProcess(verb, now())
-  await replaceFile(path, JSON.stringify(owner), { durable: false })
+  await replaceFile(path, JSON.stringify(owner), { durable: false }).catch(async (error: unknown) => {
+    await held.release()
+    throw error
+  })
   return {
     owner,
     release: async () => {

@@ -3,6 +3,7 @@ import type { Emit } from '../model/event.js'
 import type { Lane, PlannedStep } from '../model/plan.js'
 import { type Problem, ProblemError, problem } from '../model/problem.js'
 import type { Seen, Step } from '../steps/step.js'
+import { ownDiskProblem } from './own-disk.js'
 
 export interface StepResult {
   step: string
@@ -40,7 +41,7 @@ const partsOf = (error: unknown): unknown[] =>
 /** Returns the problem of an error. Unexpected errors become unexpected-step-error with their text. */
 export const asProblem = (error: unknown, machine?: string): Problem => {
   if (error instanceof ProblemError) return machine && !error.problem.machine ? { ...error.problem, machine } : error.problem
-  return problem('unexpected-step-error', { reason: reasonOf(error) }, machine ? { machine } : {})
+  return ownDiskProblem(error) ?? problem('unexpected-step-error', { reason: reasonOf(error) }, machine ? { machine } : {})
 }
 
 /**

@@ -40,7 +40,7 @@ export const changing = async <T>(
     for (const { cluster, state } of clusters) held.unshift(await takeLock(lockOf(cluster.name, state.place), verb, () => new Date()))
     const [{ cluster, state }] = clusters
     if (!forObserved.test(verb)) await requireNotObserved(stateOf(cluster.name, state.place))
-    held.unshift({ release: (await openJournal(journalOf(cluster.name, state.place), { listen })).close })
+    held.unshift({ release: (await openJournal(journalOf(cluster.name, state.place), { listen, emit })).close })
     const machines = cluster.machines?.map((one) => one.name) ?? []
     emit({ type: 'run.started', verb, cluster: cluster.name, place: state.place, machines })
     const result = await work()

@@ -1,0 +1,49 @@
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, readdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { replaceFile } from '../../src/base/atomic-file.js'
+import { openJournal, startRun } from '../../src/run/journal.js'
+import { takeLock } from '../../src/run/lock.js'
+import { asProblem } from '../../src/run/runner.js'
+import { mayMount } from '../machine/may-mount.js'
+
+describe.skipIf(!mayMount())('a full disk on this computer', () => {
+  let disk: string
+  const fill = () => expect(() => writeFileSync(join(disk, 'filler'), Buffer.alloc(1 << 20))).toThrow('ENOSPC')
+  const named = () => ({ code: 'Q3012', machine: 'this computer', data: { said: `the disk at ${disk} is full` } })
+  beforeEach(() => {
+    disk = mkdtempSync(join(tmpdir(), 'quorate-full-'))
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=64k', 'tmpfs', disk])
+  })
+  afterEach(() => {
+    execFileSync('umount', ['--lazy', disk])
+    rmdirSync(disk)
+  })
+
+  it('leaves a file whole, and is named also by a step for a machine', async () => {
+    await replaceFile(join(disk, 'ca.key'), 'old')
+    fill()
+    expect(asProblem(await replaceFile(join(disk, 'ca.key'), 'new').catch((error) => error), 'cp-1')).toMatchObject(named())
+    expect([readFileSync(join(disk, 'ca.key'), 'utf8'), readdirSync(disk).sort()]).toEqual(['old', ['ca.key', 'filler']])
+  })
+
+  it('does not keep the lock that it could not record', async () => {
+    const take = () => takeLock(join(disk, 'locks/demo'), 'apply', () => new Date())
+    fill()
+    expect(asProblem(await take().catch((error) => error))).toMatchObject(named())
+    rmSync(join(disk, 'filler'))
+    await (await take()).release()
+  })
+
+  it('is one warning if the journal cannot be written', async () => {
+    const events = []
+    const run = startRun((event) => events.push(event))
+    const journal = await openJournal(join(disk, 'journal'), run)
+    fill()
+    for (const text of ['one', 'two']) run.emit({ type: 'note', level: 'info', text })
+    await journal.close()
+    expect(events.filter(({ type }) => type === 'warned')).toMatchObject([{ problem: { ...named(), severity: 'warning' } }])
+  })
+})
