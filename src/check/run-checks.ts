@@ -1,4 +1,5 @@
 import { setTimeout } from 'node:timers/promises'
+import { pause } from '../base/clock.js'
 import type { CheckResult } from '../model/check.js'
 import type { Observed } from '../model/observed.js'
 import { lookAtParts, type ObserveOptions } from '../observe/cluster-facts.js'
@@ -72,6 +73,24 @@ export const confirmCluster = async (ctx: ExamineOptions): Promise<CheckResult[]
     })
     const again = await checkCluster({ ...ctx, only: openOf(results).map(({ id }) => id) })
     results = results.map((result) => again.find(({ id }) => id === result.id) ?? result)
+  }
+  return results
+}
+
+const calmMs = { pause: 5000, most: 60_000 }
+
+/**
+ * Like `checkCluster`, for a cluster whose programs have just restarted, so that its machines may be too busy to respond in time. Checks the
+ * open claims again until the same ones stay open while all machines respond, for at most a minute.
+ */
+export const checkWhenCalm = async (ctx: ExamineOptions): Promise<CheckResult[]> => {
+  let results = await checkCluster(ctx)
+  for (let waitedMs = 0; openOf(results).length > 0 && waitedMs < calmMs.most; waitedMs += calmMs.pause) {
+    const only = openOf(results).map(({ id }) => id)
+    await pause(calmMs.pause, ctx.signal)
+    const again = await checkCluster({ ...ctx, only })
+    results = results.map((result) => again.find(({ id }) => id === result.id) ?? result)
+    if (openOf(results).length === only.length && !only.includes('machines/reachable')) break
   }
   return results
 }

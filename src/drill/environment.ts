@@ -33,7 +33,7 @@ export interface DrillEnvironment {
   watchFromOutside?(machine: string): Promise<() => Promise<Interval[]>>
   /** Prediction for the main class of clients, and limits for the other classes. */
   predict(spec: FaultSpec): { headline: Prediction; budgets: Record<string, number | null> }
-  /** Evaluates all claims once, or only the named ones. */
+  /** Evaluates the named claims once, or all claims when the cluster has calmed down. */
   check(only?: readonly string[]): Promise<CheckResult[]>
   /** Does not wait for the claims in `excused`. */
   waitForClaims(deadlineMs: number, signal: AbortSignal, excused?: ReadonlySet<string>): Promise<{ ok: boolean; results: CheckResult[] }>

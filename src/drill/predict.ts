@@ -19,7 +19,16 @@ import { timingOf } from '../config/timing.js'
 import { seriousOutageMs } from '../doctor/finding.js'
 import type { FaultSpec, PredictionKey } from '../faults/fault.js'
 import { proxyOf } from '../faults/what-is-lost.js'
-import { apiServerCount, type Cluster, etcdMachines, hasVirtualIp, podsUseBalancer, topologyOf, workers } from '../model/cluster.js'
+import {
+  apiServerCount,
+  type Cluster,
+  etcdMachines,
+  hasEtcdPod,
+  hasVirtualIp,
+  podsUseBalancer,
+  topologyOf,
+  workers,
+} from '../model/cluster.js'
 import { inTurn, nothing, type Span, slowestOf, span, unbounded } from '../model/span.js'
 import type { Timing } from '../model/timing.js'
 import { keepsDnsOnWorkers } from '../render/coredns.js'
@@ -167,6 +176,21 @@ const predictionOf = (found: Span, probe = 'new connection'): Prediction => ({ p
 export const predict = (key: PredictionKey, cluster: Cluster, probe?: string): Prediction => predictionOf(spanOf(key, cluster), probe)
 
 /** The prediction for an observed cluster includes its mistakes, so an outage within it can still be too long. */
+/**
+ * An etcd leader that loses only large packets keeps each follower until it sends it a large entry. The API server of each lost follower
+ * fails, until a majority of them elects another leader.
+ */
+const inStages = (prediction: Prediction, { id }: FaultSpec, cluster: Cluster): Prediction => {
+  const members = etcdMachines(cluster).filter(hasEtcdPod).length
+  if (id !== 'large-packets-lost' || members < 3) return prediction
+  const outages = Math.floor(members / 2) + 1
+  return {
+    ...prediction,
+    outages,
+    formula: `${prediction.formula}; up to ${outages} times, because an etcd leader loses its followers one by one`,
+  }
+}
+
 const headlineOf = (spec: FaultSpec, cluster: Cluster): Prediction => {
   const { predicted, expects } = spec
   // A cut between two members of etcd also cuts the balancers on their machines.
@@ -180,9 +204,9 @@ const headlineOf = (spec: FaultSpec, cluster: Cluster): Prediction => {
     ...(deafensBalancer ? [holderDeafMs(cluster)] : []),
   )
   const repeats = predicted === 'vrrp-split' ? { repeats: true as const } : {}
-  if (!cluster.observed) return { ...predictionOf(usual, expects.headline), ...repeats }
+  if (!cluster.observed) return { ...inStages(predictionOf(usual, expects.headline), spec, cluster), ...repeats }
   const found = observedSpan(usual, spec, cluster, cluster.observed)
-  return { ...predictionOf(found, expects.headline), ...repeats, seriousMs: seriousOutageMs }
+  return { ...inStages(predictionOf(found, expects.headline), spec, cluster), ...repeats, seriousMs: seriousOutageMs }
 }
 
 /** The prediction for the main class of clients of a fault, and the limits of the other classes. */

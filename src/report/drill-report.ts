@@ -114,6 +114,8 @@ export interface Prediction {
   formula: string
   /** Short outages repeat until the revert, so `worstMs` limits the longest run of failures, not the time from the first to the last. */
   repeats?: true
+  /** The fault can cause this many separate outages, at times that nothing predicts. `worstMs` limits each. Absent = one. */
+  outages?: number
   /** An outage of this length fails even if it was predicted. */
   seriousMs?: number
 }

@@ -26,12 +26,25 @@ export const returnedInTime = (fault: Pick<FaultReport, 'times'>, probe: ProbeRe
   return fault.times.healedMs === undefined || probe.returnedMs < fault.times.healedMs
 }
 
+/** How many periods of this length contain all failures of a class of clients. */
+const periodsWithFailures = ({ timeline }: Unjudged, { probe }: ProbeResult, lengthMs: number): number => {
+  const lane = timeline.lanes.find(({ group, name }) => group === 'probe' && name === probe)
+  let [periods, untilMs] = [0, Number.NEGATIVE_INFINITY]
+  for (const { fromMs, toMs } of lane?.segments.filter(({ kind }) => kind === 'failing') ?? []) {
+    if (toMs - fromMs > lengthMs) return Number.POSITIVE_INFINITY
+    if (toMs > untilMs) [periods, untilMs] = [periods + 1, fromMs + lengthMs]
+  }
+  return periods || Number.POSITIVE_INFINITY
+}
+
 const outageReasons = (fault: Unjudged, headline: ProbeResult): Reason[] => {
   const reasons: Reason[] = []
-  const { worstMs, seriousMs, repeats } = fault.predicted
-  const [outageMs, what] = repeats ? [headline.longestMs, 'without a success'] : [headline.spanMs, 'from first to last failure']
+  const { worstMs, seriousMs, repeats, outages = 1 } = fault.predicted
+  const areSeparate = outages > 1 && worstMs !== null && periodsWithFailures(fault, headline, worstMs + headline.uncertaintyMs) <= outages
+  const [outageMs, what] =
+    repeats || areSeparate ? [headline.longestMs, 'without a success'] : [headline.spanMs, 'from first to last failure']
   // The last of the repeated outages may coincide with the revert.
-  const isByDesign = fault.apiExpected === 'unreachable' || repeats
+  const isByDesign = fault.apiExpected === 'unreachable' || repeats || areSeparate
   if (isByDesign ? headline.failed > 0 && headline.returnedMs === undefined : !returnedInTime(fault, headline)) {
     const how = headline.returnedMs === undefined ? 'did not recover' : 'recovered only after the fault was reverted'
     reasons.push({ kind: 'service-never-returned', says: `${headline.probe}: service ${how}` })

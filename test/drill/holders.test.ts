@@ -183,3 +183,17 @@ describe('the faults of a cluster', () => {
     expect(planOf(keepalived, true).ids).not.toContain('machine-power')
   })
 })
+
+it('limits the number and the length of outages if a fault can cause several', () => {
+  const verdictOf = (outages, ...failing: [number, number][]) => {
+    const segments = failing.map(([fromMs, toMs]) => ({ fromMs, toMs, kind: 'failing' }))
+    const timeline = { lanes: [{ group: 'probe', name: 'new connection', segments }] }
+    const longestMs = Math.max(...failing.map(([from, to]) => to - from))
+    const measured = { failed: 3, spanMs: failing.at(-1)[1] - failing[0][0], longestMs, returnedMs: 5900, uncertaintyMs: 20 }
+    return judged({ timeline, predicted: { probe: 'new connection', worstMs: 1000, formula: '', outages } }, measured)[0]
+  }
+  expect(verdictOf(2, [0, 200], [600, 800], [5000, 5200])).toBe('pass')
+  expect(verdictOf(undefined, [0, 200], [600, 800], [5000, 5200])).toBe('fail')
+  expect(verdictOf(2, [0, 200], [2500, 2700], [5000, 5200])).toBe('fail')
+  expect(verdictOf(2, [0, 200], [3000, 4500])).toBe('fail')
+})

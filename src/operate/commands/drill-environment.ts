@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { cpus, release, totalmem } from 'node:os'
 import { suspendedMs } from '../../base/clock.js'
-import { checkCluster } from '../../check/run-checks.js'
+import { checkCluster, checkWhenCalm } from '../../check/run-checks.js'
 import { waitForClaims } from '../../check/wait.js'
 import type { DrillEnvironment } from '../../drill/environment.js'
 import { apiServerSource, memberSource } from '../../drill/final-state.js'
@@ -79,7 +79,7 @@ export const drillEnvironment = async (session: Session, scope: DrillScope, prob
     suspendedMs,
     mayHold: hasVirtualIp(cluster) ? balancers(cluster).map((m) => m.name) : [],
     predict: (spec) => predictFault(spec, cluster),
-    check: (only) => checkCluster({ ...looking, ...(only ? { only } : {}) }),
+    check: (only) => (only ? checkCluster({ ...looking, only }) : checkWhenCalm(looking)),
     waitForClaims: (deadlineMs, signal, excused) => {
       const accepts = ({ id, verdict }: CheckResult): boolean => verdict === 'True' || excused?.has(id) === true
       return waitForClaims({ ...looking, signal }, { deadlineMs, everyMs: claimsEveryMs, accepts })
