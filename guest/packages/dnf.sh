@@ -47,7 +47,7 @@ if ! command -v apt-get > /dev/null 2>&1 && command -v dnf > /dev/null 2>&1; the
       $(packages_named "$@") < /dev/null) || return
     echo "$newer" | while read -r name version; do
       # These names differ from those that the caller knows.
-      [ -z "$name" ] || ! package_is_installed "$name" || printf 'Part %s\nInst %s [%s] (%s)\n' "$name" "$name" "$(rpm -q --qf '%{EVR}' "$name")" "$version"
+      [ -z "$name" ] || ! package_is_installed "$name" || printf 'Part %s\nInst %s [%s] (%s dnf)\n' "$name" "$name" "$(rpm -q --qf '%{EVR}' "$name")" "$version"
     done
   }
 

@@ -4,8 +4,11 @@
 use strict;
 use warnings;
 use IO::Select;
+use POSIX ();
 use Socket;
-use Time::HiRes qw(time);
+
+# A minimal installation has no Time::HiRes.
+sub now { (POSIX::times())[0] / POSIX::sysconf(POSIX::_SC_CLK_TCK()) }
 
 my ($address) = @ARGV;
 socket(my $socket, PF_INET, SOCK_DGRAM, 0) or exit 1;
@@ -18,11 +21,11 @@ if (open my $config, '<', '/etc/resolv.conf') {
 # Requests the name servers of the root zone, which every resolver can return.
 my $question = pack('n6 C n2', 0x7175, 0x0100, 1, 0, 0, 0, 0, 2, 1);
 my $select = IO::Select->new($socket);
-my ($end, $again) = (time + 1.5, 0);
-while (%waiting && time < $end) {
-  if (time >= $again) {
+my ($end, $again) = (now() + 1.5, 0);
+while (%waiting && now() < $end) {
+  if (now() >= $again) {
     send($socket, $question, 0, pack_sockaddr_in(53, inet_aton($_))) for keys %waiting;
-    $again = time + 0.5;
+    $again = now() + 0.5;
   }
   next unless $select->can_read(0.1);
   my $from = recv($socket, my $answer, 512, 0) or next;
@@ -31,4 +34,4 @@ while (%waiting && time < $end) {
   print "name-server $server yes\n" if delete $waiting{$server};
 }
 print "name-server $_ no\n" for sort keys %waiting;
-select(undef, undef, undef, 0.3) if $address && time < $end - 1.2;
+select(undef, undef, undef, 0.3) if $address && now() < $end - 1.2;

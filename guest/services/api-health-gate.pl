@@ -11,6 +11,7 @@
 #   API_PORT          port of the API server
 #   ETCD_HEALTH_PORT  port on loopback where etcd serves /livez without a certificate. Unlike /readyz, it does not need a leader: during an
 #                     election, no other API server would be better
+#   ETCD_CLIENT_PORT  port on loopback where the API server reaches etcd
 #   ETCD_PEER_PORT    port of the other members. Each has an API server beside it
 #   PROBE_INTERVAL    seconds between two probes
 #   PROBE_TIMEOUT     seconds without a response until connections are rejected
@@ -19,8 +20,8 @@ use strict;
 use warnings;
 use IO::Socket::INET;
 
-my ($api_address, $api_port, $etcd_port, $peer_port, $interval, $timeout, $busy_timeout) =
-  map { $ENV{$_} // die "$_ is not set\n" } qw(API_ADDRESS API_PORT ETCD_HEALTH_PORT ETCD_PEER_PORT PROBE_INTERVAL PROBE_TIMEOUT BUSY_TIMEOUT);
+my ($api_address, $api_port, $etcd_port, $client_port, $peer_port, $interval, $timeout, $busy_timeout) =
+  map { $ENV{$_} // die "$_ is not set\n" } qw(API_ADDRESS API_PORT ETCD_HEALTH_PORT ETCD_CLIENT_PORT ETCD_PEER_PORT PROBE_INTERVAL PROBE_TIMEOUT BUSY_TIMEOUT);
 
 # The kernel ends a rejection by itself after this time, even if this program has died. Renewed every second.
 my $longest_rejection = '3s';
@@ -138,9 +139,20 @@ sub probe {
   return 'closes connections';
 }
 
+# After SIGTERM, etcd closes its port for clients at once, but passes /livez until its watches have ended, which takes seconds. A connection
+# to that port would be logged. Binding it fails only while etcd listens, and does not hinder an etcd that starts (socket(7), SO_REUSEADDR).
+my $has_listened = 0;
+sub is_stopping {
+  socket(my $trial, PF_INET, SOCK_STREAM, 0) or return 0;
+  setsockopt $trial, SOL_SOCKET, SO_REUSEADDR, 1;
+  return $has_listened if bind $trial, sockaddr_in($client_port, INADDR_LOOPBACK);
+  $has_listened = 1;
+  return 0;
+}
+
 set_rejected_ports('');
 while (1) {
-  my $problem = probe();
+  my $problem = probe() || (is_stopping() && 'accepts no clients');
   $problem ? reject_connections("etcd $problem") : accept_connections('etcd answers');
   select undef, undef, undef, $interval;
 }

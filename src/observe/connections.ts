@@ -3,9 +3,8 @@ import { KubernetesClient } from '../client/kubernetes.js'
 import type { Dial, TlsIdentity } from '../client/transport.js'
 import { type ApiEntry, type Cluster, etcdMachines } from '../model/cluster.js'
 import { apiEndpoints, outsideEntries } from '../render/endpoint.js'
+import { etcdClientPort } from '../render/etcd.js'
 import { FirstAnswer } from './first-answer.js'
-
-const etcdClientPort = 2379
 
 /**
  * Clients for every component that is reachable over the network. Reused while a cluster is watched, so that repeated requests need no

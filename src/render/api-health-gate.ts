@@ -2,7 +2,7 @@ import { type Cluster, controlPlanes, hasEtcdPod, type MachineSpec, topologyOf }
 import type { ManagedFile } from '../model/managed-file.js'
 import type { Timing } from '../model/timing.js'
 import { apiServerPort } from './endpoint.js'
-import { etcdHealthPort, etcdPeerPort } from './etcd.js'
+import { etcdClientPort, etcdHealthPort, etcdPeerPort } from './etcd.js'
 import { gateServiceFiles } from './gate-service.js'
 
 export const apiGateUnit = 'quorate-api-gate.service'
@@ -22,7 +22,7 @@ export const apiGateFiles = ({ address }: Pick<MachineSpec, 'address'>, { etcd: 
     unit: apiGateUnit,
     name: 'api-health-gate',
     description: 'API health gate: rejects connections to this API server while its etcd member does not answer',
-    variables: `API_ADDRESS=${address} API_PORT=${apiServerPort} ETCD_HEALTH_PORT=${etcdHealthPort} ETCD_PEER_PORT=${etcdPeerPort}`,
+    variables: `API_ADDRESS=${address} API_PORT=${apiServerPort} ETCD_HEALTH_PORT=${etcdHealthPort} ETCD_CLIENT_PORT=${etcdClientPort} ETCD_PEER_PORT=${etcdPeerPort}`,
     seconds: `PROBE_INTERVAL=${lookMs / 1000} PROBE_TIMEOUT=${silentMs / 1000} BUSY_TIMEOUT=${(busyFactor * silentMs) / 1000}`,
     table: 'quorate_api_gate',
   })

@@ -4,6 +4,7 @@ import { compareContent } from '../../backup/compare-content.js'
 import type { BackupKeys } from '../../backup/keys.js'
 import { type Manifest, parseProofName, proofName } from '../../backup/manifest.js'
 import { splitBackup } from '../../backup/place.js'
+import { isLinux } from '../../base/processor.js'
 import { reasonOf } from '../../base/reason.js'
 import { labPaths } from '../../lab/paths.js'
 import type { Cluster } from '../../model/cluster.js'
@@ -61,6 +62,7 @@ const withoutPulls = ({ lab, ...target }: Target): Target => ({
  * restored data differs or a check fails, and the errors of `restore`.
  */
 export const proveBackup = async (backup: string, options: ApplyOptions & BackupKeys): Promise<Proof> => {
+  if (!isLinux()) throw problemError('linux-required', { what: 'a test restore in a lab' })
   const opened = await openFor(backup, options, {
     ofBackup: async (contents) => withoutPulls(targetOf(asLab(clusterIn(contents)), 'lab')),
     ofSnapshot: () => Promise.reject(problemError('snapshot-is-no-backup', { name: backup })),

@@ -82,8 +82,9 @@ export const bundlesOf = (
     const own = isLinux() ? await cached(ownProcessor()) : undefined
     if (own) return onThisComputer(own)
     const host = await firstHost().catch((error: unknown) => {
-      if (!isLinux()) throw error
+      if (!isLinux() && !onlyCached) throw error
     })
+    if (!host && !isLinux()) return undefined
     const processor = host?.processor ?? ownProcessor()
     const binaries = (await cached(processor)) ?? (onlyCached ? undefined : (await ofType(processor)).binaries)
     if (!binaries) return undefined
