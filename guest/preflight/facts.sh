@@ -30,7 +30,7 @@ if command -v apt-get > /dev/null; then echo packages apt; elif command -v dnf >
 echo "systemd $(systemctl --version | sed -n '1s/^systemd \([0-9]*\).*/\1/p')"
 # quorate needs these before it can install anything.
 for program in awk find flock ip ss; do command -v $program > /dev/null || echo "lacks $program"; done
-perl -MErrno -MFcntl -MIO::Select -MIO::Socket::INET -MIO::Socket::UNIX -MIPC::Open3 -MPOSIX -e 1 || echo lacks perl
+perl -MErrno -MFcntl -MIO::Select -MIO::Socket::INET -MIO::Socket::UNIX -MIPC::Open3 -MList::Util -MPOSIX -e 1 || echo lacks perl
 [ -r /run/systemd/container ] && echo "container $(cat /run/systemd/container)"
 echo "boot $(cat /proc/sys/kernel/random/boot_id)"
 echo "cpus $(nproc)"

@@ -16,15 +16,18 @@
 #   PROBE_INTERVAL    seconds between two probes
 #   PROBE_TIMEOUT     seconds without a response until connections are rejected
 #   BUSY_TIMEOUT      the same while etcd waits for a processor or for its disk: slow, but not stuck
+#   COUNT_INTERVAL    optional: seconds between two counts of etcd's clients
 use strict;
 use warnings;
 use IO::Socket::INET;
+use List::Util qw(min);
 
 my ($api_address, $api_port, $etcd_port, $client_port, $peer_port, $interval, $timeout, $busy_timeout) =
   map { $ENV{$_} // die "$_ is not set\n" } qw(API_ADDRESS API_PORT ETCD_HEALTH_PORT ETCD_CLIENT_PORT ETCD_PEER_PORT PROBE_INTERVAL PROBE_TIMEOUT BUSY_TIMEOUT);
 
 # The kernel ends a rejection by itself after this time, even if this program has died. Renewed every second.
 my $longest_rejection = '3s';
+my $count_interval = $ENV{COUNT_INTERVAL} // 10;
 my $table = 'inet quorate_api_gate';
 my ($etcd, $probe_sent, $response, $waited, $rejected_at) = (undef, 0, '', 0, 0);
 my ($others_asked_at, $others_ready) = (0, 0);
@@ -150,9 +153,24 @@ sub is_stopping {
   return 0;
 }
 
+# An API server has many connections to etcd, and each comes back after its own pause, so /readyz can pass while requests still hang. The
+# pauses grow with the outage (gRPC's connection backoff), which limits how long the missing ones are awaited.
+my ($counted_at, $failed_at, $awaited_until, @counts) = (0, 0, 0, 0, 0);
+sub count_clients { return scalar(my @lines = `ss -Htn state established dst 127.0.0.1:$client_port`) }
+sub lacks_clients {
+  $awaited_until = time + 2 + min(60, 0.75 * (time - $failed_at)) if $failed_at;
+  $failed_at = 0;
+  # The lower of two counts, because other clients come and go.
+  return 1 if time < $awaited_until && count_clients() < min(@counts) && are_others_ready();
+  $awaited_until = 0;
+  ($counted_at, @counts) = (time, $counts[1], count_clients()) if time >= $counted_at + $count_interval;
+  return 0;
+}
+
 set_rejected_ports('');
 while (1) {
   my $problem = probe() || (is_stopping() && 'accepts no clients');
+  if ($problem) { $failed_at ||= time } elsif (lacks_clients()) { $problem = 'has not got its clients back' }
   $problem ? reject_connections("etcd $problem") : accept_connections('etcd answers');
   select undef, undef, undef, $interval;
 }

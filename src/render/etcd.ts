@@ -18,8 +18,8 @@ export const etcdDiskMarker = `${etcdDataDir}/.own-disk`
 /** Data of a backup with which members begin, from its upload until the restored cluster serves. */
 export const restoreStaging = '/var/lib/quorate/restore'
 /** Port on loopback for /livez, /readyz and /metrics, without TLS; the same as kubeadm's. */
-export const etcdClientPort = 2379
 export const etcdHealthPort = 2381
+export const etcdClientPort = 2379
 export const etcdPeerPort = 2380
 
 export const etcdPeerUrl = (machine: Pick<MachineSpec, 'address'>): string => `https://${machine.address}:${etcdPeerPort}`

@@ -49,6 +49,7 @@ const start = async (silentMs = 600_000, more: Record<string, string> = {}): Pro
       ...process.env,
       ...Object.fromEntries(environment),
       ETCD_HEALTH_PORT: String(port),
+      ETCD_CLIENT_PORT: String(port),
       ...more,
       PATH: `${dir}:${process.env.PATH}`,
     },
@@ -103,6 +104,21 @@ describe('the health gate of an API server', () => {
     await start()
     await looks(10)
     expect([count(rejecting), said, open.size]).toEqual([0, '', 1])
+  })
+
+  it('rejects connections while a stopping member passes its probe but accepts no clients', async () => {
+    const forClients = createServer()
+    const open = (at = 0) => new Promise<void>((done) => forClients.listen(at, '127.0.0.1', done))
+    onTestFinished(() => void forClients.close())
+    await open()
+    const { port: clientPort } = forClients.address()
+    await start(undefined, { ETCD_CLIENT_PORT: String(clientPort) })
+    await looks(3)
+    expect(said).toBe('')
+    forClients.close()
+    await says('etcd accepts no clients')
+    await open(clientPort)
+    await says('accepting connections again')
   })
 
   it('accepts a response in several parts, and an idle connection that the member closes', async () => {

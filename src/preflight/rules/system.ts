@@ -39,7 +39,7 @@ const packagesWith: Readonly<Record<'apt' | 'dnf', Readonly<Record<string, strin
   apt: { awk: 'mawk', find: 'findutils', flock: 'util-linux', ip: 'iproute2', ss: 'iproute2', perl: 'perl-base' },
   dnf: {
     ...{ awk: 'gawk', find: 'findutils', flock: 'util-linux', ip: 'iproute', ss: 'iproute' },
-    perl: 'perl-interpreter perl-Errno perl-Fcntl perl-IO perl-IPC-Open3 perl-POSIX perl-Socket',
+    perl: 'perl-interpreter perl-Errno perl-Fcntl perl-IO perl-IPC-Open3 perl-POSIX perl-Scalar-List-Utils perl-Socket',
   },
 }
 
