@@ -1,7 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { createServer, type Server, type Socket } from 'node:net'
+import { connect, createServer, type Server, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
@@ -119,6 +120,36 @@ describe('the health gate of an API server', () => {
     await says('etcd accepts no clients')
     await open(clientPort)
     await says('accepting connections again')
+  })
+
+  it('after a restart of the member, rejects connections until its clients are back, unless no other server is ready', async () => {
+    const [others, forClients] = [
+      await otherControlPlanes(),
+      createServer((socket) => socket.on('error', () => undefined)).listen(0, '127.0.0.1'),
+    ]
+    await once(forClients, 'listening')
+    const { port: clientPort } = forClients.address()
+    const clients = [connect(clientPort, '127.0.0.1')]
+    onTestFinished(() => void [others.close(), forClients.close(), ...clients.map((one) => one.destroy())])
+    await start(undefined, { ...others.environment, ETCD_CLIENT_PORT: String(clientPort), COUNT_INTERVAL: '0' })
+    const restart = async () => {
+      await looks(5)
+      said = ''
+      await end()
+      // A long outage gives the clients time to return.
+      const rejected = count(rejecting)
+      await vi.waitFor(() => expect(count(rejecting)).toBeGreaterThan(rejected + 4), { timeout: 30_000 })
+      clients.pop().resetAndDestroy()
+      await listen(port)
+      await looks(2)
+    }
+    await restart()
+    expect(said).not.toContain('accepting')
+    clients.push(connect(clientPort, '127.0.0.1'))
+    await says('accepting connections again')
+    others.statuses = [500, 500]
+    await restart()
+    expect(said).toContain('accepting')
   })
 
   it('accepts a response in several parts, and an idle connection that the member closes', async () => {
