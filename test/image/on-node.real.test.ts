@@ -48,7 +48,9 @@ for step in 1 2 3 4 5; do sh /$step || exit; done; find /run -name "*.tar"`
   const lists = output
     .split(/^REF .*\n/m)
     .slice(1)
-    .map((list) => (list.match(/^.+$/gm) ?? []).map((line) => `${line.split(' ')[0]}${line.includes('pinned=pinned') ? ' pinned' : ''}`))
+    .map((list) =>
+      (list.match(/^(?!processor ).+$/gm) ?? []).map((line) => `${line.split(' ')[0]}${line.includes('pinned=pinned') ? ' pinned' : ''}`),
+    )
   const exact = `localhost:5000/web@${multi.digest}`
   expect(lists[2]).toEqual([`${db} pinned`, expect.stringContaining('db@sha256:'), `${one} pinned`, `${two} pinned`, exact])
   expect(lists.slice(3)).toEqual([[`${two} pinned`, exact], []])

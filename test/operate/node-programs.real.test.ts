@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { pathText } from '../../src/config/finding.js'
-import { runProcess } from '../../src/machine/process.js'
+import { onThisComputer } from '../../src/machine/workplace.js'
 import { examineNodePrograms } from '../../src/operate/reconcile/node-programs.js'
 import { apiServerBinary } from '../client/support/api-server.js'
 import { stacked } from '../render/clusters.js'
@@ -11,8 +11,8 @@ const pathOf = (program: string): string => join(dirname(apiServerBinary() ?? '/
 
 const rejected = async (spec: object, ofWorker?: object): Promise<string[]> => {
   const machines = stacked().machines.map((one) => (one.name === 'w-1' && ofWorker ? { ...one, kubelet: ofWorker } : one))
-  const findings = await examineNodePrograms({ ...stacked(), ...spec, machines }, (program, args) =>
-    runProcess([pathOf(program), ...args], { allowFailure: true }),
+  const findings = await examineNodePrograms({ ...stacked(), ...spec, machines }, (program, args, more) =>
+    onThisComputer({ [program]: pathOf(program) })((place) => place.run(program, args, { ...more, allowFailure: true })),
   )
   return findings.map(({ path, problem }) => `${pathText(path).replace(/\[\d\]/, '[]')}: ${problem.data.complaint}`)
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { timings } from '../../src/config/timing.js'
 import { guestRouteFiles, guestUnit } from '../../src/features/hosted/render/guest-routes.js'
-import { guestScript } from '../../src/machine/guest-script.js'
+import { packageScript } from '../../src/machine/package-script.js'
 import { type Cluster, timingNames } from '../../src/model/cluster.js'
 import { guestFile } from '../../src/package.js'
 import { makeAuthority } from '../../src/pki/issue.js'
@@ -362,8 +362,8 @@ describe('systemd', () => {
 
 describe('the facts of a host', () => {
   const factsWith = async (files: Record<string, string>): Promise<string[]> => {
-    const names = ['modules', 'programs', 'units', 'configs', 'disk', 'address', 'latency', 'network', 'firewall']
-    const facts = guestScript('preflight/facts.sh', Object.fromEntries(names.map((name) => [name, ''])))
+    const names = ['modules', 'programs', 'units', 'configs', 'disk', 'address', 'latency', 'network', 'firewall', 'virtual_ip']
+    const facts = packageScript('preflight/facts.sh', Object.fromEntries(names.map((name) => [name, ''])))
     const { output } = await runInside(root, { '/facts': facts, ...files }, ['/bin/sh', '/facts'])
     return output.split('\n')
   }
