@@ -1,22 +1,21 @@
-import { writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import { onThisComputer } from '../../src/machine/workplace.js'
 import { examinePatches } from '../../src/operate/reconcile/try-patches.js'
 import { apiServerBinary } from '../client/support/api-server.js'
-import { folders } from '../image/images.js'
 import { stacked } from '../render/clusters.js'
 
-const folder = folders()()
 const kubeadm = join(dirname(apiServerBinary() ?? '/none'), 'kubeadm')
 
 it.skipIf(!apiServerBinary())('the real kubeadm names the patch that it cannot apply', async () => {
-  const [good, bad] = ['kube-apiserver0+json.json', 'kube-scheduler0+json.json'].map((name) => join(folder, name))
-  writeFileSync(good, JSON.stringify([{ op: 'add', path: '/metadata/labels/own', value: 'yes' }]))
-  writeFileSync(bad, JSON.stringify([{ op: 'remove', path: '/spec/nothing' }]))
+  const [good, bad] = ['/kube-apiserver0+json.json', '/kube-scheduler0+json.json']
+  const localFiles = {
+    [good]: JSON.stringify([{ op: 'add', path: '/metadata/labels/own', value: 'yes' }]),
+    [bad]: JSON.stringify([{ op: 'remove', path: '/spec/nothing' }]),
+  }
   const rejected = (...patches: string[]) =>
     onThisComputer({ kubeadm })((place) =>
-      examinePatches({ ...stacked(), controlPlane: { patches } }, (program, args, more) =>
+      examinePatches({ ...stacked(), localFiles, controlPlane: { patches } }, (program, args, more) =>
         place.run(program, args, { ...more, allowFailure: true }),
       ),
     )

@@ -106,8 +106,8 @@ also remove the line with kubernetesVersion: then the cluster keeps its version.
   },
   'Q4170 packages-not-updated': {
     title: 'Packages of the load balancer not updated',
-    message: 'apt could not update the load balancer on {machine}: {output}',
-    remedy: 'repair what apt reports: quorate ssh {machine} -- apt-get -f install. Then run the same command again',
+    message: 'the package manager could not update the load balancer on {machine}: {output}',
+    remedy: 'repair what it reports, with apt for example: quorate ssh {machine} -- apt-get -f install. Then run the same command again',
     explain: `quorate updates one load balancer after another and stops at the first failure. The others keep their previous version
 and serve clients.
 

@@ -9,7 +9,7 @@ export const findBalancerUpdate: FindUpdate = async ({ cluster, ctx }) => {
   const found = await Promise.all(machines.map((machine) => findPackageUpdate(ctx, machine, true)))
   const stale = machines.filter((_, i) => found[i]?.stale)
   if (stale.length > 0) {
-    const text = `apt could not read all package lists on ${stale.join(', ')}, so newer versions may be missing. To see why, run there: apt-get update`
+    const text = `not all package lists could be read on ${stale.join(', ')}, so newer versions may be missing. To see why, run there: apt-get update, or dnf makecache`
     ctx.emit({ type: 'note', level: 'warning', text })
   }
   return {
