@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
-import { existsSync } from 'node:fs'
 import { type FileHandle, link, open, readdir, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import { isRunning } from './is-running.js'
 
 /*
  * Atomic file writes: after a killed process or a power failure, a reader finds either the complete file or none. A new file is written
@@ -25,7 +25,7 @@ export const removeAbandoned = async (path: string): Promise<void> => {
   const start = `${basename(path)}.new-`
   for (const name of await readdir(folder).catch(() => [])) {
     const pid = name.startsWith(start) ? Number.parseInt(name.slice(start.length), 10) : 0
-    if (pid > 0 && !existsSync(`/proc/${pid}`)) await rm(join(folder, name), { recursive: true, force: true })
+    if (pid > 0 && !isRunning(pid)) await rm(join(folder, name), { recursive: true, force: true })
   }
 }
 
@@ -40,6 +40,12 @@ export const moveIntoPlace = async (from: string, to: string): Promise<void> => 
   await syncPath(from)
   await rename(from, to)
   await syncPath(dirname(to))
+}
+
+/** Node does not say to which file it could not write. */
+export const withPath = (error: unknown, path: string): unknown => {
+  const { code, path: known } = (error ?? {}) as NodeJS.ErrnoException
+  return (code === 'ENOSPC' || code === 'EDQUOT') && known === undefined ? Object.assign(error as Error, { path }) : error
 }
 
 /** Writes a temporary file next to `path`, then calls `place`, which renames it. Removes the temporary file if either fails. */
@@ -57,7 +63,7 @@ const writeBeside = async <T>(
     return result
   } catch (error) {
     await rm(beside, { force: true }).catch(() => undefined)
-    throw error
+    throw withPath(error, path)
   }
 }
 

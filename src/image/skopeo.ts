@@ -1,9 +1,11 @@
+import { existsSync } from 'node:fs'
 import { open, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { reasonOf } from '../base/reason.js'
+import { sha256 } from '../base/sha256.js'
 import { contained } from '../bundle/contained.js'
 import { lastLine, runProcess } from '../machine/process.js'
-import { sizeAt, withScratch } from './blobs.js'
+import { sizeAt, withScratch, writeBlob } from './blobs.js'
 import { loginFor } from './logins.js'
 import { type Manifest, parseManifest } from './manifest.js'
 import { PullError, pullErrorOf } from './pull-error.js'
@@ -33,18 +35,20 @@ const skopeo = async (client: Client, scratch: string, command: Command, referen
   const login = await loginFor(reference, process.env, client.prefix).catch((error: unknown) => {
     withoutLogin = reasonOf(error)
   })
-  // The file has no name while it contains the password, so a killed process leaves nothing.
+  // With /proc, the file has no name while it contains the password, so a killed process leaves nothing.
   const logins = await open(join(scratch, 'auth.json'), 'wx', 0o600)
   try {
-    await rm(join(scratch, 'auth.json'))
+    const nameless = `/proc/${process.pid}/fd/${logins.fd}`
+    const authFile = existsSync(nameless) ? nameless : join(scratch, 'auth.json')
+    if (authFile === nameless) await rm(join(scratch, 'auth.json'))
     await logins.writeFile(JSON.stringify({ auths: { [registry]: login } }))
     const flag = command === 'copy' ? '--src-' : '--'
     const flags = [
-      ...(login ? [`${flag}authfile=/proc/${process.pid}/fd/${logins.fd}`] : withoutLogin ? [`${flag}no-creds`] : []),
+      ...(login ? [`${flag}authfile=${authFile}`] : withoutLogin ? [`${flag}no-creds`] : []),
       // Like Docker and containerd, accept plain HTTP on loopback.
       ...(isLoopback(registry) ? [`${flag}tls-verify=false`] : []),
     ]
-    const argv = contained(['env', ...client.prefix, 'skopeo', command, ...flags, `docker://${fullName(reference)}`, ...more])
+    const argv = contained(['/usr/bin/env', ...client.prefix, 'skopeo', command, ...flags, `docker://${fullName(reference)}`, ...more])
     const timeoutMs = command === 'copy' ? downloadMs : manifestMs
     const result = await runProcess(argv, { timeoutMs, allowFailure: true, ...(client.signal ? { signal: client.signal } : {}) }).catch(
       (error: unknown) => {
@@ -56,6 +60,7 @@ const skopeo = async (client: Client, scratch: string, command: Command, referen
     const error = pullErrorOf(lastLine(result.stderr) || `skopeo ended with status ${result.exit}`, registry)
     throw error.kind === 'refused' && withoutLogin ? new PullError('refused', `${registry} requires a login, but ${withoutLogin}`) : error
   } finally {
+    await rm(join(scratch, 'auth.json'), { force: true })
     await logins.close()
   }
 }
@@ -94,9 +99,16 @@ export const fetchBlobs = (client: Client, reference: Reference, onProgress: (by
       onProgress(bytes)
     }, 500)
     const signal = AbortSignal.any([stalled.signal, ...(client.signal ? [client.signal] : [])])
-    const flags = ['--quiet', '--preserve-digests', '--remove-signatures', `--dest-shared-blob-dir=${join(client.folder, 'blobs')}`]
+    const flags = ['--quiet', '--remove-signatures', `--dest-shared-blob-dir=${join(client.folder, 'blobs')}`]
     try {
-      await skopeo({ ...client, signal }, scratch, 'copy', reference, [`oci:${scratch}:image`, ...flags])
+      const run = (command: Command, more: string[]): Promise<string> => skopeo({ ...client, signal }, scratch, command, reference, more)
+      await run('copy', [`oci:${scratch}:image`, '--preserve-digests', ...flags]).catch(async (error: unknown) => {
+        if (!reasonOf(error).includes('unknown flag: --preserve-digests')) throw error
+        // Before version 1.6, as in Ubuntu 22.04, skopeo keeps the layers but converts the configuration.
+        await run('copy', [`oci:${scratch}:image`, '--dest-oci-accept-uncompressed-layers', ...flags])
+        const bytes = Buffer.from(await run('inspect', ['--config', '--raw']))
+        await writeBlob(client.folder, { digest: `sha256:${sha256(bytes)}`, bytes })
+      })
     } finally {
       clearInterval(watch)
       clearTimeout(stall)

@@ -19,6 +19,7 @@ export const etcdDiskMarker = `${etcdDataDir}/.own-disk`
 export const restoreStaging = '/var/lib/quorate/restore'
 /** Port on loopback for /livez, /readyz and /metrics, without TLS; the same as kubeadm's. */
 export const etcdHealthPort = 2381
+export const etcdClientPort = 2379
 export const etcdPeerPort = 2380
 
 export const etcdPeerUrl = (machine: Pick<MachineSpec, 'address'>): string => `https://${machine.address}:${etcdPeerPort}`

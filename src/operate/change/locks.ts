@@ -40,7 +40,7 @@ export const changing = async <T>(
     for (const { cluster, state } of clusters) held.unshift(await takeLock(lockOf(cluster.name, state.place), verb, () => new Date()))
     const [{ cluster, state }] = clusters
     if (!forObserved.test(verb)) await requireNotObserved(stateOf(cluster.name, state.place))
-    held.unshift({ release: (await openJournal(journalOf(cluster.name, state.place), { listen })).close })
+    held.unshift({ release: (await openJournal(journalOf(cluster.name, state.place), { listen, emit })).close })
     const machines = cluster.machines?.map((one) => one.name) ?? []
     emit({ type: 'run.started', verb, cluster: cluster.name, place: state.place, machines })
     const result = await work()
@@ -71,7 +71,7 @@ export const onHosts = async <T, O extends VerbOptions>(
   const meeting = targetOf(cluster, state.place).fleet
   try {
     const hosts = meetingHosts(cluster).map((m) => meeting.machine(m.name))
-    const computer = processLockId(resolve(lockOf(cluster.name, state.place)))
+    const computer = await processLockId(resolve(lockOf(cluster.name, state.place)))
     const lock = await takeHostLock(hosts, { verb, computer, onLost: (reason) => stop.abort(reason) })
     if (!mustUndo) fleet.guard?.(lock.check)
     try {

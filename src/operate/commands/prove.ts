@@ -4,6 +4,7 @@ import { compareContent } from '../../backup/compare-content.js'
 import type { BackupKeys } from '../../backup/keys.js'
 import { type Manifest, parseProofName, proofName } from '../../backup/manifest.js'
 import { splitBackup } from '../../backup/place.js'
+import { isLinux } from '../../base/processor.js'
 import { reasonOf } from '../../base/reason.js'
 import { labPaths } from '../../lab/paths.js'
 import type { Cluster } from '../../model/cluster.js'
@@ -61,13 +62,14 @@ const withoutPulls = ({ lab, ...target }: Target): Target => ({
  * restored data differs or a check fails, and the errors of `restore`.
  */
 export const proveBackup = async (backup: string, options: ApplyOptions & BackupKeys): Promise<Proof> => {
+  if (!isLinux()) throw problemError('linux-required', { what: 'a test restore in a lab' })
   const opened = await openFor(backup, options, {
     ofBackup: async (contents) => withoutPulls(targetOf(asLab(clusterIn(contents)), 'lab')),
     ofSnapshot: () => Promise.reject(problemError('snapshot-is-no-backup', { name: backup })),
   })
   const { manifest, name, cluster } = opened
   try {
-    await compareContent(manifest, await localSnapshot(opened, opened.target.cluster, options))
+    await compareContent(manifest, localSnapshot(opened, opened.target, options))
     const { checks, ms } = await restore(await withinQuota(opened, options), cluster, options, { isTrial: true })
     const failed = checks.find((one) => one.verdict !== 'True')
     if (failed) throw problemError('backup-not-proven', { name, reason: `${failed.claim} (${failed.evidence})` })

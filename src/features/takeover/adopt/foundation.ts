@@ -1,10 +1,10 @@
-import { ownProcessor } from '../../../base/processor.js'
+import { supportedProcessors } from '../../../base/processor.js'
 import { isSupported, kubeletSkew, parseVersion, supportedMinors, supportedVersions } from '../../../config/versions.js'
 import { nodeAddressOf } from '../../../doctor/live/topology.js'
 import { pacemakerRuns } from '../../../doctor/pacemaker/hosts.js'
 import { pkiDir } from '../../../model/managed-file.js'
 import { processOf, programOf, type Survey, type SurveyedHost } from '../../../model/survey.js'
-import { supportedSystems } from '../../../preflight/rules/system.js'
+import { oldestReleases } from '../../../preflight/rules/system.js'
 import { type Draft, hostsWith, type Obstacle } from './draft.js'
 import { flaggedComponents } from './flag-files.js'
 import { staticPods } from './kubeadm-defaults.js'
@@ -89,16 +89,16 @@ export const checkFoundation = (draft: Draft): string => {
     const [runtime] = containerRuntimeVersion.split(':')
     const { os, processor } = host.live
     const [system = '', release = ''] = os.split(' ')
-    const releases = supportedSystems[system]
-    if (!releases)
-      refuse(`it runs ${os}, and quorate installs on Debian and Ubuntu`, 'join such a machine with kubeadm, and remove this one')
-    else if (Number.parseFloat(release) < Number(releases[0]))
-      refuse(`it runs ${os}, and quorate needs ${releases[0]} or later`, 'upgrade its operating system')
-    if (processor !== ownProcessor())
+    const oldest = oldestReleases[system]
+    if (!oldest)
       refuse(
-        `its processor is ${processor}, and this computer has the programs for ${ownProcessor()}`,
-        'run quorate on a computer with the processor type of all machines',
+        `it runs ${os}, and quorate takes over Debian, Ubuntu and the RHEL family`,
+        'join such a machine with kubeadm, and remove this one',
       )
+    else if (Number.parseFloat(release) < Number(oldest))
+      refuse(`it runs ${os}, and quorate needs ${oldest} or later`, 'upgrade its operating system')
+    if (!supportedProcessors.includes(processor))
+      refuse(`its processor is ${processor}, and quorate has programs for ${supportedProcessors.join(' and ')}`, 'remove this machine')
     if (runtime !== 'containerd')
       refuse(
         `its container runtime is ${runtimes[runtime] ?? runtime}, and quorate supports only containerd`,
