@@ -50,7 +50,8 @@ const start = async (silentMs = 600_000, more: Record<string, string> = {}): Pro
       ...process.env,
       ...Object.fromEntries(environment),
       ETCD_HEALTH_PORT: String(port),
-      ETCD_CLIENT_PORT: String(port),
+      // Nothing listens there.
+      ETCD_CLIENT_PORT: '1',
       ...more,
       PATH: `${dir}:${process.env.PATH}`,
     },
@@ -141,7 +142,7 @@ describe('the health gate of an API server', () => {
       await vi.waitFor(() => expect(count(rejecting)).toBeGreaterThan(rejected + 4), { timeout: 30_000 })
       clients.pop().resetAndDestroy()
       await listen(port)
-      await looks(2)
+      await looks(4)
     }
     await restart()
     expect(said).not.toContain('accepting')
