@@ -50,6 +50,12 @@ const mostLooks = 4
 
 const openOf = (results: readonly CheckResult[]): CheckResult[] => results.filter(({ verdict }) => verdict !== 'True')
 
+/** Checks the claims that do not hold again, and keeps the other results. */
+const checkOpenAgain = async (ctx: ExamineOptions, results: readonly CheckResult[]): Promise<CheckResult[]> => {
+  const again = await checkCluster({ ...ctx, only: openOf(results).map(({ id }) => id) })
+  return results.map((result) => again.find(({ id }) => id === result.id) ?? result)
+}
+
 /** What fails, without ages and durations. */
 const pictureOf = (results: readonly CheckResult[]): string =>
   openOf(results)
@@ -71,8 +77,7 @@ export const confirmCluster = async (ctx: ExamineOptions): Promise<CheckResult[]
     await setTimeout(pauseMs, undefined, ctx.signal ? { signal: ctx.signal } : {}).catch((error: unknown) => {
       throw ctx.signal?.reason ?? error
     })
-    const again = await checkCluster({ ...ctx, only: openOf(results).map(({ id }) => id) })
-    results = results.map((result) => again.find(({ id }) => id === result.id) ?? result)
+    results = await checkOpenAgain(ctx, results)
   }
   return results
 }
@@ -86,11 +91,10 @@ const calmMs = { pause: 5000, most: 60_000 }
 export const checkWhenCalm = async (ctx: ExamineOptions): Promise<CheckResult[]> => {
   let results = await checkCluster(ctx)
   for (let waitedMs = 0; openOf(results).length > 0 && waitedMs < calmMs.most; waitedMs += calmMs.pause) {
-    const only = openOf(results).map(({ id }) => id)
+    const open = openOf(results).map(({ id }) => id)
     await pause(calmMs.pause, ctx.signal)
-    const again = await checkCluster({ ...ctx, only })
-    results = results.map((result) => again.find(({ id }) => id === result.id) ?? result)
-    if (openOf(results).length === only.length && !only.includes('machines/reachable')) break
+    results = await checkOpenAgain(ctx, results)
+    if (openOf(results).length === open.length && !open.includes('machines/reachable')) break
   }
   return results
 }

@@ -10,12 +10,12 @@ export type Opener = { program: string; args: string[]; env: Env } | { not: stri
 const forDesktop = ['PATH', 'LANG', 'DISPLAY', 'WAYLAND_DISPLAY', 'XAUTHORITY', 'XDG_CURRENT_DESKTOP']
 
 /** How to open an address for the person at the keyboard. Under sudo, the browser runs as that person, without the variables of root. */
-export const openerFor = (env: Env, uid: number | undefined, isMac = process.platform === 'darwin'): Opener => {
+export const openerFor = (env: Env, uid: number | undefined): Opener => {
   const chosen =
     env.BROWSER?.split(':')[0]
       ?.split(/\s+/)
       .filter((word) => word !== '' && word !== '%s') ?? []
-  if (isMac && chosen.length === 0 && uid !== 0) return { program: 'open', args: [], env }
+  if (process.platform === 'darwin' && chosen.length === 0 && uid !== 0) return { program: 'open', args: [], env }
   const [program = env.WSL_DISTRO_NAME ? 'wslview' : 'xdg-open', ...args] = chosen
   if (chosen.length === 0 && !env.DISPLAY && !env.WAYLAND_DISPLAY && !env.WSL_DISTRO_NAME) return { not: 'there is no display' }
   if (uid !== 0) return { program, args, env }

@@ -66,7 +66,8 @@ const platformIn = (listing: string): string => {
 
 /** A node lacks only the images that exist for its platform. */
 const differenceOf = (listing: string, { images: all, removed }: Loaded, isLab: boolean, removing: readonly string[] = []): Difference => {
-  const images = all.filter(({ platforms = [ownPlatform()] }) => platforms.includes(platformIn(listing)))
+  const platform = platformIn(listing)
+  const images = all.filter(({ platforms = [ownPlatform()] }) => platforms.includes(platform))
   const rows = listing.split('\n').map((line) => line.trim().split(/\s+/))
   const present = new Map(
     rows.map(([name = '', , digest = '', ...rest]): [string, Present] => [name, { digest, labels: rest.at(-1) ?? '' }]),

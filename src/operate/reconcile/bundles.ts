@@ -4,15 +4,14 @@ import type { Bundle } from '../../bundle/ensure.js'
 import { findBinaries } from '../../bundle/ready.js'
 import { wantedBy } from '../../bundle/wanted.js'
 import { isPinned } from '../../config/versions.js'
-import type { Fleet } from '../../machine/fleet.js'
 import type { Machine } from '../../machine/machine.js'
 import { askProcessor } from '../../machine/processor.js'
 import { SshMachine } from '../../machine/ssh.js'
 import { onThisComputer, type WithWorkplace } from '../../machine/workplace.js'
 import { onHost } from '../../machine/workplace-on-host.js'
-import type { Cluster } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
 import { bundlePartOf, parts } from '../../steps/programs.js'
+import type { Target } from '../access/place.js'
 import type { ApplyOptions } from '../options.js'
 import { bundleFor } from './bundle.js'
 
@@ -32,14 +31,9 @@ export interface Bundles {
   workplace(options: { onlyCached: boolean }): Promise<WithWorkplace | undefined>
 }
 
-interface Place {
-  cluster: Cluster
-  fleet: Fleet
-}
-
 /** `recorded` is the digest that the programs of a version that is not pinned must have. `forLab`: see `bundleFor`. */
 export const bundlesOf = (
-  { cluster, fleet }: Place,
+  { cluster, fleet }: Pick<Target, 'cluster' | 'fleet'>,
   options: Pick<ApplyOptions, 'emit' | 'signal' | 'source'>,
   { forLab = false, recorded }: { forLab?: boolean; recorded?: string | undefined } = {},
 ): Bundles => {
