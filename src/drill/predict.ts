@@ -175,7 +175,6 @@ const predictionOf = (found: Span, probe = 'new connection'): Prediction => ({ p
 /** The longest outage for one class of clients after one kind of loss, calculated from the cluster file alone. */
 export const predict = (key: PredictionKey, cluster: Cluster, probe?: string): Prediction => predictionOf(spanOf(key, cluster), probe)
 
-/** The prediction for an observed cluster includes its mistakes, so an outage within it can still be too long. */
 /**
  * An etcd leader that loses only large packets keeps each follower until it sends it a large entry. The API server of each lost follower
  * fails, until a majority of them elects another leader.
@@ -191,6 +190,7 @@ const inStages = (prediction: Prediction, { id }: FaultSpec, cluster: Cluster): 
   }
 }
 
+/** The prediction for an observed cluster includes its mistakes, so an outage within it can still be too long. */
 const headlineOf = (spec: FaultSpec, cluster: Cluster): Prediction => {
   const { predicted, expects } = spec
   // A cut between two members of etcd also cuts the balancers on their machines.

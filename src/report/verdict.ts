@@ -40,7 +40,8 @@ const periodsWithFailures = ({ timeline }: Unjudged, { probe }: ProbeResult, len
 const outageReasons = (fault: Unjudged, headline: ProbeResult): Reason[] => {
   const reasons: Reason[] = []
   const { worstMs, seriousMs, repeats, outages = 1 } = fault.predicted
-  const areSeparate = outages > 1 && worstMs !== null && periodsWithFailures(fault, headline, worstMs + headline.uncertaintyMs) <= outages
+  const periods = outages > 1 && worstMs !== null ? periodsWithFailures(fault, headline, worstMs + headline.uncertaintyMs) : 1
+  const areSeparate = periods > 1 && periods <= outages
   const [outageMs, what] =
     repeats || areSeparate ? [headline.longestMs, 'without a success'] : [headline.spanMs, 'from first to last failure']
   // The last of the repeated outages may coincide with the revert.

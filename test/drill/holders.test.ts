@@ -189,11 +189,15 @@ it('limits the number and the length of outages if a fault can cause several', (
     const segments = failing.map(([fromMs, toMs]) => ({ fromMs, toMs, kind: 'failing' }))
     const timeline = { lanes: [{ group: 'probe', name: 'new connection', segments }] }
     const longestMs = Math.max(...failing.map(([from, to]) => to - from))
-    const measured = { failed: 3, spanMs: failing.at(-1)[1] - failing[0][0], longestMs, returnedMs: 5900, uncertaintyMs: 20 }
+    const returnedMs = failing.at(-1)[1]
+    const measured = { failed: 3, spanMs: returnedMs - failing[0][0], longestMs, returnedMs, uncertaintyMs: 20 }
     return judged({ timeline, predicted: { probe: 'new connection', worstMs: 1000, formula: '', outages } }, measured)[0]
   }
   expect(verdictOf(2, [0, 200], [600, 800], [5000, 5200])).toBe('pass')
   expect(verdictOf(undefined, [0, 200], [600, 800], [5000, 5200])).toBe('fail')
   expect(verdictOf(2, [0, 200], [2500, 2700], [5000, 5200])).toBe('fail')
   expect(verdictOf(2, [0, 200], [3000, 4500])).toBe('fail')
+  // The revert is at 6,000 ms. A single outage must end before it.
+  expect(verdictOf(2, [5100, 5900])).toBe('pass')
+  expect(verdictOf(2, [5500, 6100])).toBe('fail')
 })
