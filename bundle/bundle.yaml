@@ -187,6 +187,8 @@ images:
 - { reference: "registry.k8s.io/kube-scheduler:v{version}", program: kube-scheduler, path: /usr/local/bin/kube-scheduler }
 # nft prints protocols by name only if /etc/protocols exists. With numbers, a restarted kube-proxy does not recognise its own rules and deletes them.
 - { reference: "registry.k8s.io/kube-proxy:v{version}", program: kube-proxy, path: /usr/local/bin/kube-proxy, debian: [/usr/sbin/nft, /usr/sbin/conntrack, /etc/protocols, /etc/services] }
+# For the modes iptables and ipvs. The official image has these programs anyway.
+- { reference: "registry.k8s.io/kube-proxy:v{version}", program: kube-proxy, path: /usr/local/bin/kube-proxy, debian: [/usr/sbin/nft, /usr/sbin/conntrack, /usr/sbin/ipset, /etc/protocols, /etc/services], iptables: true, packages: [nftables, conntrack, ipset, iptables, netbase], only: iptables }
 - { reference: "registry.k8s.io/etcd:3.6.16-0", program: etcd, path: /usr/local/bin/etcd, also: [etcdctl, etcdutl] }
 - { reference: "registry.k8s.io/etcd:3.5.36-0", program: etcd, path: /usr/local/bin/etcd, also: [etcdctl, etcdutl], only: etcd-3.5 }
 - { reference: "registry.k8s.io/etcd:3.7.4-0", program: etcd, path: /usr/local/bin/etcd, also: [etcdctl, etcdutl], only: etcd-3.7 }

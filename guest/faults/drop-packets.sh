@@ -25,7 +25,7 @@ outgoing_chain() {
     type filter hook egress device $device priority -500; policy accept;
     tcp sport $ssh_port accept
     arp daddr ip { $neighbours } accept
-    icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept
+    $discovery
 $(rules "$outgoing")
   }
 END
@@ -39,6 +39,10 @@ at_network_card() {
   ssh_port=${ssh_port:-22}
   neighbours=$(next_hops | paste -sd, -)
   neighbours=${neighbours:-127.0.0.1}
+  # Only if SSH needs it, and without announcements to all hosts: a holder that is cut off would keep drawing the traffic of the second virtual IP.
+  discovery=
+  ! ss -Htn state established "( sport = :$ssh_port )" | awk '{ print $4 }' | grep -v '^.::ffff:' | grep -q '^\[' ||
+    discovery='icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } ip6 daddr != ff02::1 accept'
   nft -f - <<END
 table netdev $table
 delete table netdev $table
@@ -49,7 +53,7 @@ table netdev $table {
     type filter hook ingress device $device priority -500; policy accept;
     tcp dport $ssh_port accept
     arp saddr ip { $neighbours } accept
-    icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept
+    $discovery
 $(rules "$incoming")
   }
 $([ -z "$outgoing" ] || outgoing_chain)

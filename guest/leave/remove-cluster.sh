@@ -144,6 +144,8 @@ if ! systemctl is-active --quiet kubelet.service; then
   done
   # Of flannel, and of pods that an earlier version of quorate started.
   ip link delete cni0 2>/dev/null
+  # It has the addresses of all Services if kube-proxy used the mode ipvs.
+  ip link delete kube-ipvs0 2>/dev/null
 fi
 
 # 5. Network.
@@ -151,7 +153,7 @@ fi
 # Only now, because a table with rules of that firewall would seem to be in use.
 [ -z "$folders" ] || remove_plugins
 nft list tables 2>/dev/null | grep -E " ($tables)$" | while read -r _ family name; do nft delete table "$family" "$name"; done
-ip -4 route flush proto 114 2>/dev/null
+for family in 4 6; do ip -$family route flush proto 114 2>/dev/null; done
 entry=$(sed -n 's/^API_ADDRESS=//p' /etc/quorate/network 2>/dev/null)
 [ -z "$entry" ] || ip address delete "$entry/32" dev lo 2>/dev/null
 rm -rf /run/systemd/network/*.d/quorate.conf /run/systemd/networkd.conf.d/quorate.conf /etc/sysctl.d/90-quorate.conf

@@ -27,8 +27,10 @@ rm -f $new
 # 2. Kernel settings. Containers, virtual machines and VPNs need IP forwarding, often without a file that says so. They use a bridge or a tunnel.
 if [ -s $before/sysctl.conf ]; then
   for type in bridge wireguard tun; do
-    [ -z "$(ip -o link show type $type)" ] || sed -i '/^net.ipv4.ip_forward /d' $before/sysctl.conf
+    [ -z "$(ip -o link show type $type)" ] || sed -i '/^net.ipv4.ip_forward /d; /^net.ipv6.conf.all.forwarding /d' $before/sysctl.conf
   done
+  # Any value would also replace the setting of each interface.
+  ! grep -qx "$(sysctl -e net.ipv6.conf.all.forwarding)" $before/sysctl.conf || sed -i '/^net.ipv6.conf.all.forwarding /d' $before/sysctl.conf
   sysctl -q -e -p $before/sysctl.conf 2>/dev/null
   # Files of the owner can be newer than this record.
   sed 's/ =.*//; s/^/--prefix=/' $before/sysctl.conf | xargs -r /usr/lib/systemd/systemd-sysctl

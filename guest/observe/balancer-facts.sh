@@ -15,6 +15,7 @@ state_of() {
 echo "unit $(state_of "$proxy")"
 # Before anything that may wait, so that all balancers report their addresses at the same moment.
 echo "ip $(ip -j -4 addr show)"
+echo "ip6 $(ip -j -6 addr show scope global)"
 (eval "$manager")
 sed 's/^/cut-off /' /run/quorate-reach/cut-off
 echo "config $(sha256sum < "$config")"

@@ -42,6 +42,7 @@ echo "cgroup $(stat -fc %T /sys/fs/cgroup)"
 # A host that is permissive only until its next boot would lose the cluster then.
 [ -e /sys/fs/selinux/enforce ] && { grep -q 1 /sys/fs/selinux/enforce || grep -q '^SELINUX=enforcing' /etc/selinux/config; } && echo "selinux enforcing"
 echo "ip $(ip -j -4 addr show)"
+echo "ip6 $(ip -j -6 addr show scope global)"
 echo "overcommit $(cat /proc/sys/vm/overcommit_memory)"
 if command -v unattended-upgrade > /dev/null; then
   reboots=

@@ -3,7 +3,8 @@ use strict; use warnings; use Socket;
 use Errno qw(EINPROGRESS EAGAIN EINTR);
 my $pod = shift @ARGV;
 my @asks = map { my ($key, $every, $proto, $ip, $port, $send, $expect) = split /,/, $_, -1;
-  { key => $key, every => $every, udp => $proto eq 'udp', to => pack_sockaddr_in($port, inet_aton($ip)), bytes => pack('H*', $send),
+  my $to = $ip =~ /:/ ? pack_sockaddr_in6($port, Socket::inet_pton(AF_INET6, $ip)) : pack_sockaddr_in($port, inet_aton($ip));
+  { key => $key, every => $every, udp => $proto eq 'udp', to => $to, bytes => pack('H*', $send),
     expect => pack('H*', $expect) } } @ARGV;
 my $start = now();
 my $i = 0;
@@ -27,7 +28,7 @@ sub ask {
   my ($a, $due) = @_;
   my %q = (key => $a->{key}, due => $due, a => $a, stage => 'connect', got => '', until => $due + 2000, connect => now() + 500);
   my $type = $a->{udp} ? SOCK_DGRAM : SOCK_STREAM;
-  socket(my $s, PF_INET, $type | 04000, 0) or return done(\%q, 'connect ' . named());
+  socket(my $s, sockaddr_family($a->{to}), $type | 04000, 0) or return done(\%q, 'connect ' . named());
   my $ok = connect $s, $a->{to};
   my $e = $! + 0;
   $q{sock} = $s; $q{fd} = fileno $s; $open{$q{fd}} = \%q;

@@ -7,12 +7,15 @@
 #   MACHINES   addresses of all machines in the cluster, separated by commas
 #   PORTS      ports that machines and pods use on this host, separated by commas
 #   PLUGIN_TCP, PLUGIN_UDP, PLUGIN_PROTOCOLS   ports and IP protocols that a network plugin uses between machines, separated by commas
+#   PODS6, MACHINES6   the same for IPv6, with dual stack
+#   IPVS_SERVICES   subnets of Services, separated by commas, if kube-proxy makes them addresses of this host
 #   TABLES     output of `nft list tables`, if the caller has it
+verb=$1
 
 # Network plugins enforce NetworkPolicy in these tables of nftables, and in these chains of iptables. A rule that accepts all packets of pods
-# before them would switch that off.
+# before them would switch that off. kube-proxy rejects connections to Services without pods in its chains, and drops invalid packets.
 plugin_tables='^(calico|cilium|antrea|kube-?router|kube-network-policies|kindnet|kube-ovn|ovn-kubernetes)'
-plugin_chains='-j (cali-|CILIUM_|ANTREA-|KUBE-ROUTER-|KUBE-NWPLCY-|KUBE-POD-FW-|WEAVE-NPC|AZURE-NPM)'
+plugin_chains='-j (cali-|CILIUM_|ANTREA-|KUBE-ROUTER-|KUBE-NWPLCY-|KUBE-POD-FW-|WEAVE-NPC|AZURE-NPM|KUBE-(SERVICES|EXTERNAL-SERVICES|FORWARD|PROXY-FIREWALL|IPVS-FILTER))'
 
 # Prints the chains of each table that filter packets to or through this host, with $1 = drops only if the table may drop packets: a chain can
 # drop packets in another chain of its table. Tables of network plugins are no firewall, and only count with $1 = plugins.
@@ -21,7 +24,8 @@ chains() {
   echo "${TABLES-$(nft list tables 2>/dev/null)}" | while read -r _ family table; do
     case $family/$table in
       */quorate* | */kube-proxy | */cni_hostport | */firewalld) ;;
-      ip/* | inet/*)
+      ip/* | ip6/* | inet/*)
+        [ "$family" != ip6 ] || [ -n "$MACHINES6" ] || [ "$verb" = close ] || continue
         if awk -v table="$table" -v plugins="$plugin_tables" 'BEGIN { exit table !~ plugins }'; then
           [ "$1" = plugins ] || continue
         elif [ "$1" = plugins ]; then
@@ -41,7 +45,7 @@ chains() {
 # and nft does not show the comments of these rules.
 iptables_rules() {
   case "$1 $2 $3" in
-    'ip filter INPUT' | 'ip filter FORWARD') iptables -w 5 -S "$3" 2>/dev/null ;;
+    'ip filter INPUT' | 'ip filter FORWARD' | 'ip6 filter INPUT' | 'ip6 filter FORWARD') "$1tables" -w 5 -S "$3" 2>/dev/null ;;
     *) false ;;
   esac
 }
@@ -50,7 +54,7 @@ iptables_rules() {
 remove() {
   if rules=$(iptables_rules "$@"); then
     # shellcheck disable=SC2086 # words of a rule
-    echo "$rules" | grep -vw "${kept:-quorate-none}" | sed -n '/--comment quorate-/s/^-A/-D/p' | while read -r rule; do iptables -w 5 $rule; done
+    echo "$rules" | grep -vw "${kept:-quorate-none}" | sed -n '/--comment quorate-/s/^-A/-D/p' | while read -r rule; do "$1tables" -w 5 $rule; done
   else
     nft -a list chain "$1" "$2" "$3" 2>/dev/null | grep -vw "${kept:-quorate-none}" | sed -n '/quorate-/s/.* handle //p' |
       while read -r handle; do nft delete rule "$1" "$2" "$3" handle "$handle"; done
@@ -61,44 +65,56 @@ insert() {
   if rules=$(iptables_rules "$@"); then
     position=$(echo "$rules" | awk -v plugins="$plugin_chains" '/^-A/ { n++; if ($0 ~ plugins) last = n } END { print last + 1 }')
     # shellcheck disable=SC2086 # words of a rule
-    iptables -w 5 -I "$3" "$position" $4 -m comment --comment "$mark" -j ACCEPT
+    "$1tables" -w 5 -I "$3" "$position" $4 -m comment --comment "$mark" -j ACCEPT
   else
     # shellcheck disable=SC2086
     nft insert rule "$1" "$2" "$3" $5 accept comment "\"$mark\""
   fi
 }
 
-# Passes each rule in two formats, for iptables and for nftables.
+# allow_family FAMILY TABLE CHAIN HOOK: passes each rule in two formats, for iptables and for nftables. The rules are for the addresses in `pods`
+# and `machines`, whose family is `ip`.
 # shellcheck disable=SC2153 # PORTS and PLUGIN_UDP come from the environment.
-allow() {
+allow_family() {
   if [ "$4" = forward ]; then
-    [ -z "$PODS" ] || { insert "$1" "$2" "$3" "-s $PODS" "ip saddr $PODS" && insert "$1" "$2" "$3" "-d $PODS" "ip daddr $PODS"; }
+    [ -z "$pods" ] || { insert "$1" "$2" "$3" "-s $pods" "$ip saddr $pods" && insert "$1" "$2" "$3" "-d $pods" "$ip daddr $pods"; }
     return
   fi
-  insert "$1" "$2" "$3" "-s $MACHINES -p vrrp" "ip saddr { $MACHINES } ip protocol 112" || return 1
-  for source in "$MACHINES" $PODS; do
+  [ "$ip" = ip6 ] || insert "$1" "$2" "$3" "-s $machines -p vrrp" "ip saddr { $machines } ip protocol 112" || return 1
+  for source in "$machines" $pods; do
     for protocol in tcp udp; do
-      insert "$1" "$2" "$3" "-s $source -p $protocol -m multiport --dports $PORTS" "ip saddr { $source } $protocol dport { $PORTS }" || return 1
+      insert "$1" "$2" "$3" "-s $source -p $protocol -m multiport --dports $PORTS" "$ip saddr { $source } $protocol dport { $PORTS }" || return 1
     done
+  done
+  for subnet in $(echo "$IPVS_SERVICES" | tr , ' '); do
+    case $ip/$subnet in ip/*.* | ip6/*:*) insert "$1" "$2" "$3" "-d $subnet" "$ip daddr $subnet" || return 1 ;; esac
   done
   # begin MORE_PORTS: the user's ports as PROTOCOL:PORTS:SOURCE, separated by spaces. The source `cluster` stands for machines and pods.
   for entry in $MORE_PORTS; do
     protocol=${entry%%:*} sources=${entry##*:} ports=${entry#*:}
     ports=${ports%:*}
-    [ "$sources" != cluster ] || sources="$MACHINES $PODS"
+    if [ "$sources" = cluster ]; then sources="$machines $pods"; elif [ "$ip" = ip6 ]; then continue; fi
     for source in $sources; do
-      insert "$1" "$2" "$3" "-s $source -p $protocol --dport $(echo "$ports" | tr - :)" "ip saddr { $source } $protocol dport $ports" || return 1
+      insert "$1" "$2" "$3" "-s $source -p $protocol --dport $(echo "$ports" | tr - :)" "$ip saddr { $source } $protocol dport $ports" || return 1
     done
   done
   # end MORE_PORTS
   [ -n "$PLUGIN_TCP" ] || return 0
   for entry in "tcp $PLUGIN_TCP" "udp $PLUGIN_UDP"; do
     protocol=${entry% *} ports=${entry#* }
-    insert "$1" "$2" "$3" "-s $MACHINES -p $protocol -m multiport --dports $ports" "ip saddr { $MACHINES } $protocol dport { $ports }" || return 1
+    insert "$1" "$2" "$3" "-s $machines -p $protocol -m multiport --dports $ports" "$ip saddr { $machines } $protocol dport { $ports }" || return 1
   done
   for protocol in $(echo "$PLUGIN_PROTOCOLS" | tr , ' '); do
-    insert "$1" "$2" "$3" "-s $MACHINES -p $protocol" "ip saddr { $MACHINES } ip protocol $protocol" || return 1
+    insert "$1" "$2" "$3" "-s $machines -p $protocol" "$ip saddr { $machines } meta l4proto $protocol" || return 1
   done
+}
+
+# shellcheck disable=SC2153 # from the environment
+allow() {
+  ip=ip pods=$PODS machines=$MACHINES
+  [ "$1" = ip6 ] || allow_family "$@" || return 1
+  ip=ip6 pods=$PODS6 machines=$MACHINES6
+  [ "$1" = ip ] || [ -z "$machines" ] || allow_family "$@"
 }
 
 is_open() {
@@ -123,7 +139,7 @@ fi
 exec 9> /run/lock/quorate-firewall && flock 9
 
 # Identifies the rules. It changes with the machines or ports, so that old rules are replaced.
-mark=quorate-$(echo "$PODS $MACHINES $PORTS$PLUGIN_TCP$PLUGIN_UDP$PLUGIN_PROTOCOLS" | cksum | cut -d ' ' -f 1)
+mark=quorate-$(echo "$PODS $MACHINES $PORTS$PLUGIN_TCP$PLUGIN_UDP$PLUGIN_PROTOCOLS$PODS6$MACHINES6$IPVS_SERVICES" | cksum | cut -d ' ' -f 1)
 # begin MORE_PORTS
 mark=quorate-$(echo "$mark $MORE_PORTS" | cksum | cut -d ' ' -f 1)
 # end MORE_PORTS

@@ -4,7 +4,7 @@
 #   CLUSTER      name of the cluster
 #   ADDRESS      address of this machine
 #   API_ADDRESS  address where pods reach the API, if the load balancer of each node listens there
-#   MACHINES, PORTS, PODS, PLUGIN_*   see firewall.sh
+#   MACHINES, PORTS, PODS, PLUGIN_*, IPVS_SERVICES   see firewall.sh
 #   POD_SUBNET   subnet of all pods, if quorate connects them; then /etc/quorate/pod-routes holds a route to each other node
 : "${CLUSTER:?}" "${ADDRESS:?}"
 failed=0
@@ -13,6 +13,7 @@ modules='overlay nf_conntrack'
 # Other network plugins can connect pods with a bridge. Never load it without need: it also sends the packets of virtual machines on a bridge
 # through the firewall of the host.
 [ -z "$PODS" ] || [ -n "$POD_SUBNET" ] || modules="$modules br_netfilter"
+[ -z "$IPVS_SERVICES" ] || modules="$modules ip_vs ip_vs_rr"
 # A container uses the kernel of its host.
 # shellcheck disable=SC2086 # a list
 [ -e /run/systemd/container ] || modprobe -qa $modules 2>/dev/null

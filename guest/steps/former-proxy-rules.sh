@@ -1,7 +1,8 @@
 #!/bin/sh
 # Finds or removes what kube-proxy has left on a node in the modes iptables and ipvs. Open connections continue, because the kernel tracks them.
 # Runs over SSH.
-#   verb      find: prints a line if something is left; remove: waits until kube-proxy serves with nftables, then removes it
+#   verb      find: prints a line if something is left; remove: waits until kube-proxy serves with nftables, then removes it;
+#             clear: removes it at once
 #   patience  seconds to wait
 : "${verb:?}" "${patience:?}"
 # Other chains with this prefix belong to the kubelet and to network plugins.
@@ -15,7 +16,7 @@ if [ "$verb" = find ]; then
   exit 0
 fi
 
-until nft list map ip kube-proxy service-ips 2>/dev/null | grep -q goto; do
+until [ "$verb" = clear ] || nft list map ip kube-proxy service-ips 2>/dev/null | grep -q goto; do
   [ "$patience" -gt 0 ] || { echo 'kube-proxy has not started with nftables on this node' >&2; exit 1; }
   patience=$((patience - 1))
   sleep 1

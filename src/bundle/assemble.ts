@@ -72,7 +72,8 @@ export const assemble = async (
       if (onBase) return await make(onBase)
       if (needsDebian && !runsHere(pins.processor))
         throw problemError('image-needs-debian', { image: pin.reference, processor: pins.processor })
-      if (!needsDebian || cache.find(debian)) return await make(await contentWithDebian(pin, pathOf, rootfs, linkage))
+      // The root file system has no ipset.
+      if (!needsDebian || (cache.find(debian) && !pin.iptables)) return await make(await contentWithDebian(pin, pathOf, rootfs, linkage))
       const unpacked = join(out, 'debian')
       const download = (amount: Amount): Promise<void> => {
         const { packages = imagePackages } = pin

@@ -2,7 +2,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import type { Base } from './base-layers.js'
 import type { Bundle } from './bundle.js'
-import { glibcFor, libraryClosure } from './libraries.js'
+import { glibcFor, iptablesFiles, libraryClosure } from './libraries.js'
 import type { Linkage } from './linkage.js'
 import { type ImageSpec, writeImage } from './oci-image.js'
 import type { ImagePin } from './pins.js'
@@ -26,6 +26,7 @@ export const contentWithDebian = async (
   ]
   const debian = await Promise.all([
     ...(pin.debian ?? []).map((path) => libraryClosure(rootfs, path)),
+    pin.iptables ? iptablesFiles(rootfs) : [],
     linkage ? glibcFor(rootfs, linkage) : [],
   ])
   const mode = (path: string): number => (path.startsWith('/etc/') ? 0o644 : 0o755)

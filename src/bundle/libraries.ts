@@ -22,7 +22,7 @@ export const glibcFor = async (root: string, { loader, libraries }: Linkage): Pr
  */
 export const libraryClosure = async (root: string, path: string): Promise<{ path: string; source: string }[]> => {
   const own = { path, source: await realpath(join(root, path)) }
-  if (!/\/s?bin\//.test(path)) return [own]
+  if (!/\/s?bin\/|\.so$/.test(path)) return [own]
   const folder = await libraryFolder(root)
   const loader = join(folder, (await readdir(folder)).find((name) => name.startsWith('ld-linux')) ?? 'ld-linux')
   const { stdout } = await runProcess([loader, '--inhibit-cache', '--library-path', folder, '--list', own.source], { timeoutMs: 30_000 })
@@ -32,4 +32,18 @@ export const libraryClosure = async (root: string, path: string): Promise<{ path
     return { path: name.startsWith('/') ? name : found.slice(root.length), source: await realpath(found) }
   })
   return [own, ...(await Promise.all(libraries))]
+}
+
+/** iptables on top of nftables, in the form of `libraryClosure`. One program has all these names, and loads an extension for each kind of rule. */
+export const iptablesFiles = async (root: string): Promise<{ path: string; source: string }[]> => {
+  const program = '/usr/sbin/xtables-nft-multi'
+  const names = ['iptables', 'ip6tables'].flatMap((name) => [name, `${name}-save`, `${name}-restore`])
+  const files = [
+    ...(await libraryClosure(root, program)),
+    ...names.map((name) => ({ path: `/usr/sbin/${name}`, source: join(root, program) })),
+  ]
+  const extensions = `/usr/lib/${basename(await libraryFolder(root))}/xtables`
+  for (const name of await readdir(join(root, extensions)))
+    if (/^lib(xt|ipt|ip6t)_/.test(name)) files.push(...(await libraryClosure(root, `${extensions}/${name}`)))
+  return files
 }

@@ -83,6 +83,8 @@ export interface ImagePin {
   debian?: string[]
   /** The packages with those files, if they are not the ones of kube-proxy. */
   packages?: string[]
+  /** It also needs iptables, with its extensions. */
+  iptables?: true
   entrypoint?: string[]
   user?: string
   only?: string
@@ -165,13 +167,15 @@ export const pinsOf = async (wanted: Wanted, dir: string = pinsDir): Promise<Pin
 /** Selects the parts that this cluster needs. The rest is not compiled. */
 export const select = (pins: Pins, { optional = [] }: Pick<Wanted, 'optional'>): Pins => {
   const namesOf = ({ programs }: ModulePin): string[] => programs.map(({ as }) => as)
-  const replaced = pins.modules.filter(({ only }) => only !== undefined && optional.includes(only)).flatMap(namesOf)
-  const isWanted = (only: string | undefined, programs: readonly string[]): boolean =>
-    only === undefined ? !programs.some((name) => replaced.includes(name)) : optional.includes(only)
+  const isChosen = ({ only }: { only?: string }): boolean => only !== undefined && optional.includes(only)
+  const replaced = pins.modules.filter(isChosen).flatMap(namesOf)
+  const replacedImages = pins.images.filter(isChosen).map(({ program }) => program)
+  const isWanted = (only: string | undefined, programs: readonly string[], others = replaced): boolean =>
+    only === undefined ? !programs.some((name) => others.includes(name)) : optional.includes(only)
   return {
     ...pins,
     modules: pins.modules.filter((pin) => isWanted(pin.only, namesOf(pin))),
     releases: pins.releases.filter((pin) => isWanted(pin.only, pin.programs)),
-    images: pins.images.filter((pin) => isWanted(pin.only, [pin.program])),
+    images: pins.images.filter((pin) => isWanted(pin.only, [pin.program], replacedImages)),
   }
 }

@@ -1,4 +1,5 @@
 import { defaultProcessor } from '../base/processor.js'
+import { usesIptables } from '../features/proxy-mode/model.js'
 import type { Cluster } from '../model/cluster.js'
 import type { ReadyBundle } from './bundle.js'
 
@@ -21,6 +22,7 @@ const optionalParts: Readonly<Record<string, (cluster: Cluster) => boolean>> = {
   'metrics-server': ({ addons }) => addons?.metricsServer === true,
   'local-path': ({ addons }) => addons?.localStorage === true,
   'network-policies': ({ addons }) => addons?.networkPolicies === true,
+  iptables: (cluster) => usesIptables(cluster) && !cluster.keep?.kubeProxy,
 }
 
 export const optionalNames: readonly string[] = Object.keys(optionalParts)

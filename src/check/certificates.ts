@@ -1,4 +1,5 @@
 import { lifetimes } from '../config/lifetimes.js'
+import { ipv6Addresses } from '../features/dual-stack/model.js'
 import { type Cluster, endpointNames, entryAddresses, nodes } from '../model/cluster.js'
 import type { ProblemName } from '../model/problem-codes.js'
 import type { Live } from '../observe/live.js'
@@ -53,7 +54,10 @@ const names = defineClaim({
     if (!live.certificates) return unseen('no certificate was read')
     const { name: endpointName } = cluster.endpoint
     // If kubeadm's endpoint is a name, the certificates lack the address behind it.
-    const wanted = cluster.observed && endpointName ? [endpointName] : [...new Set([...entryAddresses(cluster), ...endpointNames(cluster)])]
+    const wanted =
+      cluster.observed && endpointName
+        ? [endpointName]
+        : [...new Set([...entryAddresses(cluster), ...ipv6Addresses([cluster.endpoint]), ...endpointNames(cluster)])]
     const findings = serversOf(cluster, live).map(({ name, address }): Finding => {
       const seen = live.certificates?.find((one) => one.machine === name)
       if (!seen) return notSeen(name, 'showed no certificate')

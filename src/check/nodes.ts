@@ -1,4 +1,4 @@
-import { podCidrOf } from '../config/pod-cidr.js'
+import { podCidrsOf } from '../config/pod-cidr.js'
 import { parseVersion } from '../config/versions.js'
 import { type Cluster, type MachineSpec, nodes } from '../model/cluster.js'
 import { hasCloud, hasKubeProxy, uninitializedTaint } from '../model/node.js'
@@ -89,8 +89,9 @@ const podSubnets = defineClaim({
   judge: (cluster, observed) =>
     judgeAll(
       perNode(nodes(cluster), observed, (one, machine) => {
-        const wanted = podCidrOf(cluster, machine)
-        return one.podCidr === wanted ? fine(one.name) : wrong(one.name, `pod subnet ${one.podCidr ?? 'missing'}, routes lead to ${wanted}`)
+        const wanted = podCidrsOf(cluster, machine).join(' and ')
+        const found = [one.podCidr ?? 'missing', one.ipv6PodCidr ?? []].flat().join(' and ')
+        return found === wanted ? fine(one.name) : wrong(one.name, `pod subnet ${found}, routes lead to ${wanted}`)
       }),
       'node-pod-subnet-differs',
       () => `${nodes(cluster).length} subnets of ${cluster.network.podSubnet}`,

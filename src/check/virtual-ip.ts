@@ -1,3 +1,4 @@
+import { ipv6Addresses } from '../features/dual-stack/model.js'
 import { balancers, type Cluster, entryAddresses, hasOnlyName, hasVirtualIp } from '../model/cluster.js'
 import type { Observed } from '../model/observed.js'
 import { broken, type Claim, defineClaim, fine, held, type Judgement, judgeAll, listed, unseen, wrong } from './claim.js'
@@ -30,16 +31,17 @@ const oneHolder = defineClaim({
   judge: (cluster, observed) => judgeHolders(cluster, observed, cluster.endpoint.address, observed.virtualIpHolders),
 })
 
+const otherAddresses = (cluster: Cluster): string[] => [...entryAddresses(cluster).slice(1), ...ipv6Addresses([cluster.endpoint])]
+
 /** Separate from the endpoint: while balancers change one after another, none may have a new address yet. */
 const othersHeld = defineClaim({
   id: 'virtual-ip/other-addresses',
   claim: 'exactly one balancer holds each further address of the API',
   needs: ['balancers'],
-  applies: (cluster) => hasVirtualIp(cluster) && entryAddresses(cluster).length > 1,
+  applies: (cluster) => hasVirtualIp(cluster) && otherAddresses(cluster).length > 0,
   judge: (cluster, observed) => {
     const { otherHolders = {} } = observed
-    const [, ...others] = entryAddresses(cluster)
-    const all = others.map((address) => {
+    const all = otherAddresses(cluster).map((address) => {
       const holders = otherHolders[address]
       return holders ? judgeHolders(cluster, observed, address, holders) : unseen(`${address} was not searched`)
     })

@@ -1,3 +1,5 @@
+import { fixedIpv6 } from '../features/dual-stack/config.js'
+import { fixedProxyMode } from '../features/proxy-mode/config.js'
 import { type Cluster, etcdMachines, hasEtcdPod, type MachineSpec, sameMachine, topologyOf } from '../model/cluster.js'
 import { type Problem, problem } from '../model/problem.js'
 import { abandonedEndpoint, refusedEndpoint } from './endpoint-move.js'
@@ -91,4 +93,10 @@ export const refusedChanges = (
   applied: Cluster,
   wanted: Cluster,
   { restored = false, begun = [] }: { restored?: boolean; begun?: readonly Cluster[] } = {},
-): Problem[] => [...fixedNetwork(applied, wanted), ...fixedPlugin(applied, wanted), ...(restored ? [] : served(applied, wanted, begun))]
+): Problem[] => [
+  ...fixedNetwork(applied, wanted),
+  ...fixedIpv6(applied, wanted),
+  ...fixedPlugin(applied, wanted),
+  ...fixedProxyMode(applied, wanted),
+  ...(restored ? [] : served(applied, wanted, begun)),
+]

@@ -56,7 +56,6 @@ export const ownedByKubelet: readonly OwnedField[] = [
 export const ownedByKubeProxy: readonly OwnedField[] = [
   { field: 'apiVersion', same: 'kubeproxy.config.k8s.io/v1alpha1', instead: document },
   { field: 'kind', same: 'KubeProxyConfiguration', instead: document },
-  { field: 'mode', same: 'nftables', instead: 'the image of kube-proxy has only the programs for nftables' },
   { field: 'clusterCIDR', instead: 'set spec.network.podSubnet' },
   { field: 'clientConnection.kubeconfig', same: '/var/lib/kube-proxy/kubeconfig.conf', instead: files },
   { field: 'healthzBindAddress', same: '0.0.0.0:10256', instead: ports },

@@ -1,4 +1,6 @@
 import { formatAddress, parseAddress } from '../base/ipv4.js'
+import { formatIpv6, parseIpv6Subnet } from '../base/ipv6.js'
+import { ipv6Subnets } from '../features/dual-stack/model.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 
 const toNumber = (address: string): number => parseAddress(address) ?? 0
@@ -19,9 +21,23 @@ export const podCidrOf = ({ network }: Cluster, { address }: MachineSpec): strin
   return answer
 }
 
-const calculate = (network: Cluster['network'], address: string): string => {
+/** The offset of a machine's address in the machine subnet. */
+export const podSubnetNumber = ({ network }: Pick<Cluster, 'network'>, { address }: Pick<MachineSpec, 'address'>): number => {
   const [machineBase = '0.0.0.0', length = '24'] = network.machineSubnet.split('/')
-  const host = (toNumber(address) - toNumber(machineBase)) % 2 ** (32 - Number(length))
-  const [podBase = '0.0.0.0'] = network.podSubnet.split('/')
-  return `${formatAddress(toNumber(podBase) + host * 256)}/24`
+  return (toNumber(address) - toNumber(machineBase)) % 2 ** (32 - Number(length))
 }
+
+const calculate = (network: Cluster['network'], address: string): string => {
+  const [podBase = '0.0.0.0'] = network.podSubnet.split('/')
+  return `${formatAddress(toNumber(podBase) + podSubnetNumber({ network }, { address }) * 256)}/24`
+}
+
+/** The /64 of a node, with the same offset as its /24. Undefined without dual stack. */
+export const ipv6PodCidrOf = (cluster: Cluster, machine: MachineSpec): string | undefined => {
+  const pods = parseIpv6Subnet(ipv6Subnets(cluster)?.podSubnet ?? '')
+  return pods && `${formatIpv6(pods.first + (BigInt(podSubnetNumber(cluster, machine)) << 64n))}/64`
+}
+
+/** `spec.podCIDRs` of a node. */
+export const podCidrsOf = (cluster: Cluster, machine: MachineSpec): string[] =>
+  [podCidrOf(cluster, machine), ipv6PodCidrOf(cluster, machine) ?? []].flat()

@@ -12,7 +12,7 @@ export interface Taint {
 }
 
 export interface Node extends KubernetesObject {
-  spec?: { unschedulable?: boolean; taints?: Taint[]; podCIDR?: string }
+  spec?: { unschedulable?: boolean; taints?: Taint[]; podCIDR?: string; podCIDRs?: string[] }
   status?: {
     allocatable?: Record<string, string>
     conditions?: { type: string; status: string; reason?: string }[]

@@ -20,6 +20,8 @@ export const awaitOutageEnd = async (
   const fails = (): boolean =>
     measurement
       .series(monotonicMs() - recentMs, monotonicMs())
-      .some((one) => one.probe === probe && !victims.includes(one.server ?? '') && one.samples.some(({ ok }) => !ok))
+      .some(
+        (one) => [probe, `${probe}, IPv6`].includes(one.probe) && !victims.includes(one.server ?? '') && one.samples.some(({ ok }) => !ok),
+      )
   while (!signal.aborted && monotonicMs() < untilMs && fails()) await pause(everyMs, signal)
 }

@@ -1,8 +1,12 @@
 import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { ensureHostPackages } from '../bundle/host-packages.js'
+import { isDualStack } from '../features/dual-stack/model.js'
+import { proxyModules } from '../features/proxy-mode/model.js'
 import { runProcess } from '../machine/process.js'
+import type { Cluster } from '../model/cluster.js'
 import type { Emit } from '../model/event.js'
+import { problemError } from '../model/problem.js'
 
 /**
  * Loads br_netfilter for network plugins that connect pods with a bridge. The machines of a lab share the kernel modules of this computer and
@@ -20,4 +24,14 @@ export const loadBridgeFilter = async (emit: Emit = () => undefined, folder = '/
   }
   const text = 'the kernel module br_netfilter cannot be loaded: pods of one machine may not reach each other through Services'
   emit({ type: 'note', level: 'warning', text })
+}
+
+/** Loads the modules that only some clusters need. Throws kernel-module-missing. */
+export const requireModules = async (cluster: Cluster): Promise<void> => {
+  const wanted = { ...proxyModules(cluster), ...(isDualStack(cluster) ? { ipv6: '/proc/sys/net/ipv6' } : {}) }
+  for (const [name, path] of Object.entries(wanted)) {
+    if (existsSync(path)) continue
+    const cause = await runProcess(['modprobe', name], { timeoutMs: 10_000 }).catch((error: unknown) => error)
+    if (!existsSync(path)) throw problemError('kernel-module-missing', { modules: name }, { cause })
+  }
 }

@@ -14,7 +14,7 @@ import { awaitSsh, sshPort } from './await-ssh.js'
 import { cutPower, endMachine, isRunning, mountRoot, removeCable, removeMachine, startContainer } from './container.js'
 import { raiseHostLimits } from './host-limits.js'
 import { requireMemory } from './host-memory.js'
-import { loadBridgeFilter } from './host-modules.js'
+import { loadBridgeFilter, requireModules } from './host-modules.js'
 import { imagePath, type LabImage, readImage } from './image.js'
 import { labKeys } from './keys.js'
 import { endRemoval } from './locked.js'
@@ -144,6 +144,7 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
     const running = await Promise.all(cluster.machines.map((m) => isRunning(paths, m.name)))
     await requireMemory(cluster.machines.filter((_, i) => !running[i]))
     await ensureHostPackages(emit, 'lab')
+    await requireModules(cluster)
   }
 
   return {

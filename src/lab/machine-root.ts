@@ -2,6 +2,7 @@ import { chmod, mkdir, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { prefixLength } from '../base/ipv4.js'
 import { sha256 } from '../base/sha256.js'
+import { ipv6Of } from '../features/dual-stack/model.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { guestFile } from '../package.js'
 import { gatewayOf } from './subnet.js'
@@ -84,7 +85,11 @@ export const writeMachineRoot = async (
   const gateway = gatewayOf(subnet)
   const hosts = ['127.0.0.1 localhost', ...cluster.machines.map((m) => `${m.address} ${m.name}`)].join('\n')
   const files: [string, string, number][] = [
-    ['etc/quorate-lab', `ADDRESS=${machine.address}/${prefixLength(subnet)}\nGATEWAY=${gateway}\n`, 0o644],
+    [
+      'etc/quorate-lab',
+      `ADDRESS=${machine.address}/${prefixLength(subnet)}\nGATEWAY=${gateway}\n${machine.ipv6Address ? `ADDRESS6=${ipv6Of(machine)}\n` : ''}`,
+      0o644,
+    ],
     ['usr/local/sbin/quorate-lab-init', guestFile('lab/set-up-machine.sh'), 0o755],
     ['etc/systemd/system/quorate-lab-init.service', labInitUnit, 0o644],
     ['etc/hostname', `${machine.name}\n`, 0o644],

@@ -1,9 +1,10 @@
+import { podSubnets, serviceSubnets } from '../features/dual-stack/model.js'
 import { type Cluster, entryAddresses, machineSubnets, nodeLocalAddress } from '../model/cluster.js'
 import { shellQuote } from './process.js'
 
 /** The hosts and subnets that a machine reaches without a proxy. curl before 7.86 knows no subnets, so single addresses are listed, too. */
 export const directHosts = (cluster: Cluster, address: string): string[] => {
-  const { podSubnet, serviceSubnet, dnsDomain } = cluster.network
+  const { dnsDomain } = cluster.network
   const etcd = (cluster.etcd.external?.endpoints ?? []).map((endpoint) => new URL(endpoint).hostname)
   return [
     address,
@@ -11,8 +12,8 @@ export const directHosts = (cluster: Cluster, address: string): string[] => {
     nodeLocalAddress,
     ...etcd,
     ...machineSubnets(cluster),
-    podSubnet,
-    serviceSubnet,
+    ...podSubnets(cluster),
+    ...serviceSubnets(cluster),
     '.svc',
     `.${dnsDomain}`,
   ]

@@ -150,6 +150,8 @@ export interface NodeFacts {
   reason: string
   zone?: string
   podCidr?: string
+  /** With dual stack. */
+  ipv6PodCidr?: string
   kubeletVersion: string
   internalIp?: string
   /** The name of its machine in a cloud. */
@@ -173,6 +175,8 @@ export interface PodFacts {
   phase: string
   reason?: string
   ip?: string
+  /** With dual stack. */
+  ipv6?: string
   restarts: number
   /** References of its container images. */
   images: string[]

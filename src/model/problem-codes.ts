@@ -25,6 +25,7 @@ export const problemCodes = {
   'service-subnet-size': 'Q1111',
   'invalid-dns-domain': 'Q1112',
   'lab-gateway-taken': 'Q1113',
+  'invalid-ipv6-setting': 'Q1114',
   'endpoint-is-machine-address': 'Q1201',
   'virtual-ip-outside-subnet': 'Q1202',
   'endpoint-inside-cluster-subnet': 'Q1203',

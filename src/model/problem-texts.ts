@@ -1,5 +1,6 @@
 // Made by scripts/generate-docs. Do not edit.
 export { addonCodes } from '../features/addons/problems.js'
+export { dualStackCodes } from '../features/dual-stack/problems.js'
 export { encryptionCodes } from '../features/encryption/problems.js'
 export { hardeningCodes } from '../features/hardening/problems.js'
 export { hostedCodes } from '../features/hosted/problems.js'

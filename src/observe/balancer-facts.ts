@@ -52,7 +52,8 @@ export const parseBalancer = (cluster: Cluster, machine: string, text: string, v
   const running = unit === 'active'
   const configSum = lines('config')[0]?.split(' ')[0]
   const [cutOff] = lines('cut-off')
-  const holds = virtualIps.filter((one) => carries(addressesOf(lines('ip')[0] ?? ''), one))
+  const families = [addressesOf(lines('ip')[0] ?? ''), addressesOf(lines('ip6')[0] ?? '', 'inet6')]
+  const holds = virtualIps.filter((address) => families.some((addresses) => carries(addresses, address)))
   return {
     facts: {
       machine,

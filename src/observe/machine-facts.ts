@@ -31,8 +31,8 @@ interface IpLink {
   addr_info?: { family?: string; local?: string; prefixlen?: number }[]
 }
 
-/** IPv4 addresses by interface, from `ip -j addr`. */
-export const addressesOf = (json: string): Record<string, string[]> => {
+/** The addresses of one family by interface, from `ip -j addr`. */
+export const addressesOf = (json: string, family: 'inet' | 'inet6' = 'inet'): Record<string, string[]> => {
   let links: IpLink[]
   try {
     links = JSON.parse(json) as IpLink[]
@@ -41,7 +41,7 @@ export const addressesOf = (json: string): Record<string, string[]> => {
   }
   const seen: Record<string, string[]> = {}
   for (const { ifname, addr_info = [] } of Array.isArray(links) ? links : []) {
-    const found = addr_info.filter((one) => one.family === 'inet' && one.local).map((one) => `${one.local}/${one.prefixlen}`)
+    const found = addr_info.filter((one) => one.family === family && one.local).map((one) => `${one.local}/${one.prefixlen}`)
     if (ifname && found.length > 0) seen[ifname] = found
   }
   return seen

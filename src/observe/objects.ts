@@ -9,7 +9,7 @@ interface Condition {
 }
 
 interface NodeObject extends KubernetesObject {
-  spec?: { podCIDR?: string; providerID?: string; unschedulable?: boolean; taints?: { key: string; effect: string }[] }
+  spec?: { podCIDR?: string; podCIDRs?: string[]; providerID?: string; unschedulable?: boolean; taints?: { key: string; effect: string }[] }
   status?: { conditions?: Condition[]; addresses?: { type?: string; address?: string }[]; nodeInfo?: { kubeletVersion?: string } }
 }
 
@@ -36,6 +36,7 @@ export const nodeFactsOf = (object: KubernetesObject): NodeFacts => {
       : 'its kubelet has not reported yet',
     ...(zone ? { zone } : {}),
     ...(spec.podCIDR ? { podCidr: spec.podCIDR } : {}),
+    ...(spec.podCIDRs?.[1]?.includes(':') ? { ipv6PodCidr: spec.podCIDRs[1] } : {}),
     kubeletVersion: status.nodeInfo?.kubeletVersion ?? '',
     ...(internalIp ? { internalIp } : {}),
     ...(spec.providerID ? { providerId: spec.providerID } : {}),
@@ -58,6 +59,7 @@ interface PodObject extends KubernetesObject {
     phase?: string
     reason?: string
     podIP?: string
+    podIPs?: { ip: string }[]
     conditions?: Condition[]
     containerStatuses?: ContainerStatus[]
     initContainerStatuses?: ContainerStatus[]
@@ -76,6 +78,7 @@ export const podFactsOf = (object: KubernetesObject): PodFacts => {
   // A pod that is being deleted may still appear to be ready, but it must not count.
   const leaving = metadata.deletionTimestamp !== undefined
   const ready = !leaving && isReady({ status })
+  const ipv6 = status.podIPs?.find(({ ip }) => ip.includes(':'))?.ip
   const reason = leaving ? 'Terminating' : ready ? '' : whyNotReady(status)
   return {
     namespace: metadata.namespace ?? '',
@@ -85,6 +88,7 @@ export const podFactsOf = (object: KubernetesObject): PodFacts => {
     phase: status.phase ?? '',
     ...(reason ? { reason } : {}),
     ...(status.podIP ? { ip: status.podIP } : {}),
+    ...(ipv6 ? { ipv6 } : {}),
     restarts: (status.containerStatuses ?? []).reduce((sum, one) => sum + (one.restartCount ?? 0), 0),
     images: (spec.containers ?? []).flatMap((one) => one.image ?? []),
     labels: metadata.labels ?? {},

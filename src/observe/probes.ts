@@ -2,6 +2,7 @@ import { mapFewAtOnce } from '../base/few-at-once.js'
 import { reasonOf } from '../base/reason.js'
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
+import { isDualStack } from '../features/dual-stack/model.js'
 import { type Cluster, type MachineSpec, nodes, workers } from '../model/cluster.js'
 import { hasCoredns } from '../model/node.js'
 import type { PodFacts } from '../model/observed.js'
@@ -42,8 +43,8 @@ const dialFrom = async (client: KubernetesClient, pod: PodFacts, dial: Dial, opt
   }
 }
 
-/** Targets of every probe pod: a DNS name of the cluster, the probe on the next node, the Service of all probes. */
-const dialsOf = (next: PodFacts | undefined, names: ReadonlySet<string>, service: string): Dial[] => [
+/** Targets of every probe pod: a DNS name of the cluster, and in each address family the probe on the next node and the Service of all probes. */
+const dialsOf = (next: PodFacts | undefined, names: ReadonlySet<string>, services: readonly string[]): Dial[] => [
   {
     what: 'name',
     target: 'kubernetes.default',
@@ -53,33 +54,34 @@ const dialsOf = (next: PodFacts | undefined, names: ReadonlySet<string>, service
     // Plain HTTP to the TLS port: the error response of the API server proves that the name was resolved and the server was reached.
     right: (answer) => /HTTPS server/i.test(answer),
   },
-  ...(next?.ip
-    ? [
-        {
-          what: 'pod' as const,
-          target: `${next.node} (${next.ip})`,
-          host: next.ip,
-          port: probePort,
-          request: 'hostname',
-          right: (answer: string) => answer === next.name,
-        },
-      ]
-    : []),
-  {
-    what: 'service',
-    target: `${probeName}.${probeNamespace}`,
-    host: service,
-    port: 80,
-    request: 'hostname',
-    right: (answer) => names.has(answer),
-  },
+  ...[next?.ip ?? [], next?.ipv6 ?? []].flat().map(
+    (host): Dial => ({
+      what: 'pod',
+      target: `${next?.node} (${host})`,
+      host,
+      port: probePort,
+      request: 'hostname',
+      right: (answer) => answer === next?.name,
+    }),
+  ),
+  ...services.map(
+    (host): Dial => ({
+      what: 'service',
+      target: `${probeName}.${probeNamespace}${host.includes(':') ? ' (IPv6)' : ''}`,
+      host,
+      port: 80,
+      request: 'hostname',
+      right: (answer) => names.has(answer),
+    }),
+  ),
 ]
 
-/** Without CoreDNS, the Service of the probes is reached by its address. */
-const serviceHost = async (client: KubernetesClient, cluster: Cluster, options: CallOptions): Promise<string> => {
+/** The Service of the probes is reached by its addresses without CoreDNS, and with dual stack, where its name would work with either family. */
+const serviceHosts = async (client: KubernetesClient, cluster: Cluster, options: CallOptions): Promise<string[]> => {
   const path = `/api/v1/namespaces/${probeNamespace}/services/${probeName}`
-  const found = hasCoredns(cluster) ? undefined : await client.find<{ spec: { clusterIP: string } }>(path, options)
-  return found?.spec.clusterIP ?? `${probeName}.${probeNamespace}`
+  const isByName = hasCoredns(cluster) && !isDualStack(cluster)
+  const found = isByName ? undefined : await client.find<{ spec: { clusterIP: string; clusterIPs?: string[] } }>(path, options)
+  return found ? (found.spec.clusterIPs ?? [found.spec.clusterIP]) : [`${probeName}.${probeNamespace}`]
 }
 
 /** Each request in progress needs a connection of its own to the API server. */
@@ -101,10 +103,10 @@ export const askProbes = async (
   pods.sort((a, b) => (a.node ?? '').localeCompare(b.node ?? ''))
   // The Service also leads to the pods of other nodes.
   const names = new Set(all.map((pod) => pod.name))
-  const service = await serviceHost(client, cluster, options)
+  const services = await serviceHosts(client, cluster, options)
   const dials = pods.flatMap((pod, index) => {
     const next = pods[(index + 1) % pods.length]
-    return dialsOf(next === pod ? undefined : next, names, service)
+    return dialsOf(next === pod ? undefined : next, names, services)
       .filter(({ what }) => what !== 'name' || hasCoredns(cluster))
       .map((dial) => ({ pod, dial }))
   })

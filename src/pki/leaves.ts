@@ -1,6 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { shortIpv6 } from '../base/ipv6.js'
 import { pemBlocks } from '../base/pem.js'
 import { lifetimes } from '../config/lifetimes.js'
 import type { Authorities } from './authorities.js'
@@ -19,7 +20,7 @@ const namesOf = (certificate: X509Certificate): string[] =>
     .split(', ')
     .filter((entry) => entry !== '')
     .map((entry) => entry.replace(/^(DNS|IP Address):/, ''))
-    .map((name) => (name === '0:0:0:0:0:0:0:1' ? '::1' : name))
+    .map(shortIpv6)
 
 const usageOids = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const
 

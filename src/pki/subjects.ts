@@ -1,4 +1,5 @@
 import { isIP } from 'node:net'
+import { ipv6Addresses, nodeAddresses } from '../features/dual-stack/model.js'
 import { hostedApiNames } from '../features/hosted/render/names.js'
 import { type Cluster, controlPlanes, endpointNames, entryAddresses, hasEtcdPod, type MachineSpec, topologyOf } from '../model/cluster.js'
 import { apiEndpoints } from '../render/endpoint.js'
@@ -34,6 +35,7 @@ export const apiServerNames = (cluster: Cluster): string[] =>
     '127.0.0.1',
     ...controlPlanes(cluster).map((m) => m.address),
     ...entryAddresses(cluster),
+    ...ipv6Addresses([cluster.endpoint]),
     ...endpointNames(cluster),
     ...(cluster.hosted ? [...hostedApiNames(cluster, cluster.hosted), ...apiEndpoints(cluster).map((m) => m.address)] : []),
   ])
@@ -96,7 +98,7 @@ export const kubeletSubjects = (machine: MachineSpec): { client: Subject; server
   const who = { commonName: `system:node:${machine.name}`, organization: 'system:nodes', authority: 'ca' as const }
   return {
     client: { ...who, usages: ['client'] },
-    server: { ...who, usages: ['server'], names: [machine.name, machine.address], lasting: true },
+    server: { ...who, usages: ['server'], names: [machine.name, ...nodeAddresses(machine)], lasting: true },
   }
 }
 

@@ -36,6 +36,9 @@ export interface HostFacts {
   /** Time of day when unattended-upgrades reboots the host, or `now` = immediately after an upgrade. Undefined if it never does. */
   rebootsAt?: string
   addresses: Record<string, string[]>
+  ipv6Addresses?: Record<string, string[]>
+  /** Hardware address of another machine with the second virtual IP. */
+  ipv6VirtualIpHolder?: string
   /** MTU of each interface. */
   mtu: Record<string, number>
   missingModules: string[]
@@ -129,6 +132,8 @@ export const parseHostFacts = (text: string, startedMs: number, endedMs: number)
     overcommit: Number(one('overcommit')),
     ...(rebootsAt ? { rebootsAt } : {}),
     addresses: addressesOf(one('ip')),
+    ipv6Addresses: addressesOf(one('ip6'), 'inet6'),
+    ...(one('ipv6-holder') ? { ipv6VirtualIpHolder: one('ipv6-holder') } : {}),
     mtu: mtuOf(one('ip')),
     missingModules: all('no-module'),
     missingPrograms: all('no-program'),

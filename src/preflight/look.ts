@@ -1,10 +1,12 @@
+import { ipv6Of } from '../features/dual-stack/model.js'
+import { proxyModules } from '../features/proxy-mode/model.js'
 import type { Fleet } from '../machine/fleet.js'
 import { spaceScript } from '../machine/free-space.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 import { packageScript } from '../machine/package-script.js'
 import { shellQuote } from '../machine/process.js'
-import { type Cluster, etcdMachines, hasVirtualIp, type MachineSpec } from '../model/cluster.js'
+import { type Cluster, etcdMachines, hasVirtualIp, type MachineSpec, nodes } from '../model/cluster.js'
 import { guestFile } from '../package.js'
 import { etcdDataDir } from '../render/etcd.js'
 import { managerOn } from '../steps/packaged-programs.js'
@@ -18,10 +20,11 @@ import { diskNeeds } from './rules/resources.js'
 const answerMs = 60_000
 
 /** Kernel modules that containerd, kube-proxy and the pod network require. The path exists if the module is loaded or built in. */
-const modulesFor = ({ network }: Cluster): string[] => [
+const modulesFor = (cluster: Cluster, machine: MachineSpec): string[] => [
   'overlay:/sys/module/overlay',
   'nf_conntrack:/proc/sys/net/netfilter/nf_conntrack_max',
-  ...(network.plugin.kind === 'routed' ? [] : ['br_netfilter:/proc/sys/net/bridge']),
+  ...(cluster.network.plugin.kind === 'routed' ? [] : ['br_netfilter:/proc/sys/net/bridge']),
+  ...Object.entries(nodes(cluster).includes(machine) ? proxyModules(cluster) : {}).map((pair) => pair.join(':')),
 ]
 
 export interface LookOptions {
@@ -39,7 +42,7 @@ export const lookAtHost = async (
   { programs, isNew, signal }: LookOptions,
 ): Promise<HostFacts> => {
   const script = packageScript('preflight/facts.sh', {
-    modules: modulesFor(cluster).join(' '),
+    modules: modulesFor(cluster, spec).join(' '),
     programs: programs.join(' '),
     units: entryUnits.join(' '),
     configs: entryConfigPaths.join(' '),
@@ -52,8 +55,13 @@ export const lookAtHost = async (
   })
   const find = managerOn(cluster, spec)?.packages.otherUse?.find
   const otherUse = find ? `(\n${guestScript(find)})\n` : ''
+  const [address, own] = [ipv6Of(cluster.endpoint), ipv6Of(spec)]
+  const holder =
+    isNew && address && own
+      ? `(\n${guestScript('preflight/ipv6-holder.sh', { address, own })}) | sed '/^has$/d; s/^/ipv6-holder /' &\n`
+      : ''
   const startedMs = Date.now()
-  const { stdout } = await machine.sh(guestScript('observe/owner.sh') + spaceScript(Object.keys(diskNeeds)) + otherUse + script, {
+  const { stdout } = await machine.sh(guestScript('observe/owner.sh') + spaceScript(Object.keys(diskNeeds)) + otherUse + holder + script, {
     timeoutMs: answerMs,
     ...(signal ? { signal } : {}),
   })

@@ -200,7 +200,7 @@ const byClass = (all: readonly Series[]): [probe: string, series: Series[]][] =>
 const ofMachines = (series: readonly Series[]): boolean => series.every((one) => one.server !== undefined)
 
 const measureClass = (probe: string, series: readonly Series[], phases: Phases, { victims, budgets }: MeasureOptions): ProbeResult[] => {
-  const budgetMs = budgets[probe] ?? undefined
+  const budgetMs = budgets[probe.replace(/, IPv6$/, '')] ?? undefined
   if (!ofMachines(series)) return series.filter((one) => one.server === undefined).flatMap((one) => measure(one, phases, budgetMs))
   const spared = series.filter((one) => !victims.includes(one.server ?? ''))
   // If all machines were affected, the fault was mostly in a program on them, and there is no other machine to use.

@@ -2,6 +2,7 @@
 export type ProbeClass =
   | 'new connection'
   | 'new connection, one retry'
+  | 'new connection, IPv6'
   | 'kept connection'
   | 'HTTP/2 with ping'
   | 'writes'
@@ -10,6 +11,7 @@ export type ProbeClass =
   | 'Service from a pod'
   | 'Service from a node'
   | 'pod to Service to pod'
+  | 'pod to Service to pod, IPv6'
   | 'DNS'
   | 'controller-manager at work'
   | 'scheduler at work'

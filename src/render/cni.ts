@@ -6,13 +6,20 @@ export const cniConfigPath = '/etc/cni/net.d/10-quorate.conflist'
  * would need br_netfilter for Services, which also sends the packets of virtual machines on the host through its firewall. routes.ts does the
  * masquerading, because the plugin would also hide pod addresses from pods on other nodes.
  */
-export const renderCniConfig = (podCidr: string): string =>
+export const renderCniConfig = (...podCidrs: string[]): string =>
   `${JSON.stringify(
     {
       cniVersion: '1.0.0',
       name: 'quorate',
       plugins: [
-        { type: 'ptp', ipam: { type: 'host-local', ranges: [[{ subnet: podCidr }]], routes: [{ dst: '0.0.0.0/0' }] } },
+        {
+          type: 'ptp',
+          ipam: {
+            type: 'host-local',
+            ranges: podCidrs.map((subnet) => [{ subnet }]),
+            routes: podCidrs.map((subnet) => ({ dst: subnet.includes(':') ? '::/0' : '0.0.0.0/0' })),
+          },
+        },
         { type: 'portmap', capabilities: { portMappings: true }, backend: 'nftables' },
       ],
     },

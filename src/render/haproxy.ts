@@ -1,4 +1,5 @@
 import { duration } from '../base/duration.js'
+import { ipv6Addresses } from '../features/dual-stack/model.js'
 import { hasMetrics } from '../features/metrics/model.js'
 import { type ApiEntry, type Cluster, entriesOf, type MachineSpec } from '../model/cluster.js'
 import { proxyAlivePath, proxyAlivePort } from '../model/proxy.js'
@@ -149,5 +150,6 @@ export const haproxyConfig = (cluster: Cluster, timing: Timing, first: ApiEntry,
  */
 export const renderHaproxy = (cluster: Cluster, _machine: MachineSpec, timing: Timing): string => {
   const beside = cluster.machines.some((m) => isColocated(cluster, m))
-  return haproxyConfig(cluster, timing, ...entriesOf(cluster), ...(beside ? [nodeLocalEntry] : []))
+  const second = ipv6Addresses([cluster.endpoint]).map((address) => ({ address: `[${address}]`, port: cluster.endpoint.port }))
+  return haproxyConfig(cluster, timing, ...entriesOf(cluster), ...second, ...(beside ? [nodeLocalEntry] : []))
 }

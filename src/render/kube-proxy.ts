@@ -1,5 +1,7 @@
 import { mergeDeeply } from '../base/merge.js'
 import { ownedByKubeProxy, withoutOwned } from '../config/owned-fields.js'
+import { podSubnets } from '../features/dual-stack/model.js'
+import { proxyModeOf } from '../features/proxy-mode/model.js'
 import type { Cluster } from '../model/cluster.js'
 
 /** KubeProxyConfiguration in nftables mode. The path of the kubeconfig is that of kubeadm's DaemonSet. */
@@ -7,7 +9,7 @@ export const kubeProxyConfiguration = (cluster: Cluster): object => ({
   apiVersion: 'kubeproxy.config.k8s.io/v1alpha1',
   kind: 'KubeProxyConfiguration',
   mode: 'nftables',
-  clusterCIDR: cluster.network.podSubnet,
+  clusterCIDR: podSubnets(cluster).join(),
   clientConnection: { kubeconfig: '/var/lib/kube-proxy/kubeconfig.conf' },
   // Removed endpoints are out of use sooner. nftables rules are updated in place and not written again.
   nftables: { minSyncPeriod: '200ms', syncPeriod: '30s' },
@@ -18,6 +20,10 @@ export const kubeProxyConfiguration = (cluster: Cluster): object => ({
 
 /** With the user's settings. They are not in kubeadm's file, which does not store them, and whose change would reach every control plane. */
 export const wantedKubeProxyConfiguration = (cluster: Cluster): object =>
-  mergeDeeply(kubeProxyConfiguration(cluster), withoutOwned(cluster.kubeProxy?.config, ownedByKubeProxy, 'field'), {
-    mode: cluster.keep?.kubeProxy?.mode ?? 'nftables',
-  })
+  mergeDeeply(
+    kubeProxyConfiguration(cluster),
+    // Otherwise, every node would answer ARP requests for the addresses of MetalLB.
+    proxyModeOf(cluster) === 'ipvs' && cluster.loadBalancer ? { ipvs: { strictARP: true } } : {},
+    withoutOwned(cluster.kubeProxy?.config, ownedByKubeProxy, 'field'),
+    { mode: proxyModeOf(cluster) ?? 'nftables' },
+  )

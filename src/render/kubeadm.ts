@@ -4,6 +4,7 @@ import { mergeDeeply } from '../base/merge.js'
 import { imageOfProgram } from '../bundle/pins.js'
 import { lifetimes } from '../config/lifetimes.js'
 import { parseVersion } from '../config/versions.js'
+import { ipv6Addresses, nodeAddresses, podSubnets, serviceSubnets } from '../features/dual-stack/model.js'
 import { verifiesKubelets } from '../features/takeover/model.js'
 import { etcdImageOf } from '../features/takeover/render.js'
 import {
@@ -142,8 +143,8 @@ const clusterConfiguration = (cluster: Cluster, machine: MachineSpec, timing: Ti
     encryptionAlgorithm: 'ECDSA-P256',
     ...(lifetimes.lookEvery === 'day' ? {} : { certificateValidityPeriod: duration(lifetimes.leafMs) }),
     networking: {
-      podSubnet: cluster.network.podSubnet,
-      serviceSubnet: cluster.network.serviceSubnet,
+      podSubnet: podSubnets(cluster).join(),
+      serviceSubnet: serviceSubnets(cluster).join(),
       dnsDomain: cluster.network.dnsDomain,
     },
     dns: { imageTag: imageOfProgram('coredns').tag, ...(hasCoredns(cluster) ? {} : { disabled: true }) },
@@ -155,6 +156,7 @@ const clusterConfiguration = (cluster: Cluster, machine: MachineSpec, timing: Ti
           '127.0.0.1',
           'localhost',
           ...entryAddresses(cluster),
+          ...ipv6Addresses([cluster.endpoint]),
           ...endpointNames(cluster),
           ...controlPlanes(cluster).flatMap((m) => [m.name, m.address]),
         ]),
@@ -221,7 +223,7 @@ const initConfiguration = (cluster: Cluster, machine: MachineSpec, { lab }: Rend
     taints: taintsOf(cluster, machine),
     kubeletExtraArgs: args(
       [
-        ['node-ip', machine.address],
+        ['node-ip', nodeAddresses(machine).join()],
         ['hostname-override', machine.name],
         ['node-labels', machine.zone ? `topology.kubernetes.io/zone=${machine.zone}` : undefined],
       ],

@@ -1,4 +1,4 @@
-import { podCidrOf } from '../config/pod-cidr.js'
+import { podCidrOf, podCidrsOf } from '../config/pod-cidr.js'
 import { metricsFiles } from '../features/metrics/render/services.js'
 import { listensEverywhere } from '../features/takeover/render.js'
 import { type Cluster, controlPlanes, etcdMachines, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
@@ -104,7 +104,7 @@ const nodeFiles = (cluster: Cluster, machine: MachineSpec, timing: Timing, optio
   ...(watchesShutdown(cluster, machine) ? shutdownWatchFiles(machine) : []),
   ...(options.lab ? [{ path: labResolvPath, content: renderLabResolv(cluster) }] : []),
   ...(cluster.network.plugin.kind === 'routed'
-    ? [{ path: cniConfigPath, content: renderCniConfig(podCidrOf(cluster, machine)), mode: 0o600 }]
+    ? [{ path: cniConfigPath, content: renderCniConfig(...podCidrsOf(cluster, machine)), mode: 0o600 }]
     : []),
 ]
 

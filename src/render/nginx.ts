@@ -1,4 +1,5 @@
 import { duration } from '../base/duration.js'
+import { ipv6Of } from '../features/dual-stack/model.js'
 import { type Cluster, controlPlanes, entriesOf, type MachineSpec } from '../model/cluster.js'
 import { proxyAlivePath, proxyAlivePort, proxyIn } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
@@ -23,6 +24,8 @@ export const renderNginx = (
   const listen = new Set(
     entriesOf(cluster).map(({ address, port }) => `    listen ${isColocated(cluster, machine) ? address : '0.0.0.0'}:${port};`),
   )
+  const { endpoint } = cluster
+  if (endpoint.ipv6Address) listen.add(`    listen [${isColocated(cluster, machine) ? ipv6Of(endpoint) : '::'}]:${endpoint.port};`)
   const tries = controlPlanes(cluster).length
   return `# Written by quorate; changes here are overwritten.
 #

@@ -1,5 +1,6 @@
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { parseVersion, versionOf } from '../config/versions.js'
+import { isDualStack } from '../features/dual-stack/model.js'
 import { type Cluster, controlPlanes } from '../model/cluster.js'
 import { taintsOf } from './kubeadm.js'
 
@@ -77,6 +78,10 @@ export const probeObjects = (cluster: Cluster): KubernetesObject[] => [
     apiVersion: 'v1',
     kind: 'Service',
     metadata: { name: probeName, namespace: probeNamespace, labels },
-    spec: { selector: labels, ports: [{ name: 'http', port: 80, targetPort: 'http', protocol: 'TCP' }] },
+    spec: {
+      selector: labels,
+      ports: [{ name: 'http', port: 80, targetPort: 'http', protocol: 'TCP' }],
+      ...(isDualStack(cluster) ? { ipFamilyPolicy: 'RequireDualStack' } : {}),
+    },
   },
 ]

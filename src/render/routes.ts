@@ -1,4 +1,7 @@
 import { gossipPort } from '../features/addons/render/metallb.js'
+import { serviceSubnets } from '../features/dual-stack/model.js'
+import { forwardsIpv6, ipv6Files, ipv6ScriptPath, ipv6Variables } from '../features/dual-stack/render.js'
+import { proxyModeOf } from '../features/proxy-mode/model.js'
 import { withKeptRetries } from '../features/takeover/render.js'
 import { type Cluster, entriesOf, type MachineSpec, nodes } from '../model/cluster.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
@@ -43,6 +46,7 @@ export const networkFiles = (cluster: Cluster, machine: MachineSpec, podCidrOf: 
     ...(routed
       ? [{ path: podRoutesPath, content: others.map((m) => `${podCidrOf(m)} via ${m.address}\n`).join('') + ownPods, unit: networkUnit }]
       : []),
+    ...ipv6Files(cluster, machine, networkUnit),
   ]
 }
 
@@ -92,6 +96,8 @@ const renderSettings = (cluster: Cluster, machine: MachineSpec, routed: boolean)
     ...(isNode(machine) && !routed ? pluginTraffic : {}),
     ...(entry ? { API_ADDRESS: entry.address } : {}),
     ...(routed ? { POD_SUBNET: cluster.network.podSubnet } : {}),
+    ...(isNode(machine) && !machine.keep && proxyModeOf(cluster) === 'ipvs' ? { IPVS_SERVICES: serviceSubnets(cluster).join() } : {}),
+    ...ipv6Variables(cluster, machine),
   }
   return `# Written by quorate.\n${Object.entries(settings)
     .map(([name, value]) => `${name}=${value}\n`)
@@ -124,7 +130,7 @@ Type=oneshot
 RemainAfterExit=yes
 EnvironmentFile=${settingsPath}
 ExecStart=${networkScriptPath}
-
+${forwardsIpv6(cluster, machine) ? `ExecStart=${ipv6ScriptPath}\n` : ''}
 [Install]
 WantedBy=multi-user.target
 `

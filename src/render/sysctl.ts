@@ -13,6 +13,7 @@ export const renderSysctl = (cluster: Cluster, machine: MachineSpec): string => 
       ? [
           '# Apply the rules of Services to pods on a bridge, which other network plugins can use.',
           'net.bridge.bridge-nf-call-iptables = 1',
+          ...(machine.ipv6Address ? ['net.bridge.bridge-nf-call-ip6tables = 1'] : []),
         ]
       : []),
     ...(isNode && !machine.keep
@@ -28,7 +29,11 @@ export const renderSysctl = (cluster: Cluster, machine: MachineSpec): string => 
         ]
       : []),
     ...(nginxNeedsNonlocalBind(cluster, machine)
-      ? ['# nginx listens on the virtual IP before this machine has it.', 'net.ipv4.ip_nonlocal_bind = 1']
+      ? [
+          '# nginx listens on the virtual IP before this machine has it.',
+          'net.ipv4.ip_nonlocal_bind = 1',
+          ...(cluster.endpoint.ipv6Address ? ['net.ipv6.ip_nonlocal_bind = 1'] : []),
+        ]
       : []),
   ]
   return `${lines.join('\n')}\n`

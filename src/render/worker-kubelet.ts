@@ -1,5 +1,6 @@
 import { stringify } from 'yaml'
 import { mergeDeeply } from '../base/merge.js'
+import { nodeAddresses } from '../features/dual-stack/model.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
 import { kubeletConfiguration } from './kubelet.js'
@@ -45,7 +46,7 @@ export const renderWorkerKubeletConfig = (cluster: Cluster, machine: MachineSpec
 export const renderKubeletFlags = (cluster: Cluster, machine: MachineSpec): string => {
   const flags = {
     'hostname-override': machine.name,
-    'node-ip': machine.address,
+    'node-ip': nodeAddresses(machine).join(),
     ...(machine.zone ? { 'node-labels': `topology.kubernetes.io/zone=${machine.zone}` } : {}),
     ...kubeletPartOf(cluster, machine).flags,
   }

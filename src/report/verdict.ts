@@ -27,10 +27,15 @@ export const returnedInTime = (fault: Pick<FaultReport, 'times'>, probe: ProbeRe
 }
 
 /** How many periods of this length contain all failures of a class of clients. */
-const periodsWithFailures = ({ timeline }: Unjudged, { probe }: ProbeResult, lengthMs: number): number => {
-  const lane = timeline.lanes.find(({ group, name }) => group === 'probe' && name === probe)
+const periodsWithFailures = ({ timeline, victim }: Unjudged, { probe }: ProbeResult, lengthMs: number): number => {
+  // A class that several machines send has a lane for each.
+  const lanes = timeline.lanes.filter(({ group, name }) => {
+    const [ofClass, machine = ''] = name.split(': ')
+    return group === 'probe' && ofClass === probe && !victim?.machines.includes(machine)
+  })
+  const failing = lanes.flatMap(({ segments }) => segments.filter(({ kind }) => kind === 'failing'))
   let [periods, untilMs] = [0, Number.NEGATIVE_INFINITY]
-  for (const { fromMs, toMs } of lane?.segments.filter(({ kind }) => kind === 'failing') ?? []) {
+  for (const { fromMs, toMs } of failing.toSorted((a, b) => a.fromMs - b.fromMs)) {
     if (toMs - fromMs > lengthMs) return Number.POSITIVE_INFINITY
     if (toMs > untilMs) [periods, untilMs] = [periods + 1, fromMs + lengthMs]
   }
@@ -59,13 +64,24 @@ const outageReasons = (fault: Unjudged, headline: ProbeResult): Reason[] => {
       kind: 'outage-serious',
       says: `${headline.probe}: ${milliseconds(outageMs)} ${what}; one fault must cause less than ${milliseconds(seriousMs)}`,
     })
-  for (const probe of fault.measured)
-    if (probe !== headline && probe.budgetMs !== undefined && probe.spanMs > probe.budgetMs + probe.uncertaintyMs)
-      reasons.push({
-        kind: 'outage-over-budget',
-        says: `${probe.probe}: ${milliseconds(probe.spanMs)} from first to last failure, limit ${milliseconds(probe.budgetMs)}`,
-      })
   return reasons
+}
+
+const budgetReasons = ({ measured }: Unjudged, headlines: readonly ProbeResult[]): Reason[] =>
+  measured.flatMap((result): Reason[] => {
+    const { probe, budgetMs, spanMs, uncertaintyMs } = result
+    if (headlines.includes(result) || budgetMs === undefined || spanMs <= budgetMs + uncertaintyMs) return []
+    return [
+      { kind: 'outage-over-budget', says: `${probe}: ${milliseconds(spanMs)} from first to last failure, limit ${milliseconds(budgetMs)}` },
+    ]
+  })
+
+/** With dual stack, the prediction holds for both families. */
+const serviceReasons = (fault: Unjudged, headline: ProbeResult): Reason[] => {
+  if (fault.apiExpected === 'slow') return overloadReasons(fault, headline)
+  const twins = fault.measured.filter(({ probe }) => probe === `${headline.probe}, IPv6`)
+  const headlines = [headline, ...twins]
+  return [...twins.flatMap(samplesOf), ...headlines.flatMap((result) => outageReasons(fault, result)), ...budgetReasons(fault, headlines)]
 }
 
 /** Failures before a server could read the request: no API server was behind the endpoint, or the endpoint itself was gone. */
@@ -191,8 +207,7 @@ export const judgeFault = (fault: Unjudged): Pick<FaultReport, 'verdict' | 'reas
   else if (!fault.effectProof.proven)
     reasons.push({ kind: 'fault-not-effective', says: `the effect of the fault was not confirmed: ${fault.effectProof.says}` })
   reasons.push(...samplesOf(headline), ...unmeasured(fault.measured, headline))
-  if (headline && fault.control === undefined)
-    reasons.push(...(fault.apiExpected === 'slow' ? overloadReasons : outageReasons)(fault, headline))
+  if (headline && fault.control === undefined) reasons.push(...serviceReasons(fault, headline))
   if (headline && fault.control === 'must-fail' && returnedInTime(fault, headline) && reasons.length === 0)
     reasons.push({
       kind: 'control-missed',

@@ -1,6 +1,6 @@
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
-import { podCidrOf } from '../config/pod-cidr.js'
+import { podCidrOf, podCidrsOf } from '../config/pod-cidr.js'
 import { askApiServer } from '../drain/access.js'
 import { type Node, nodePath } from '../drain/cordon.js'
 import { type Cluster, type MachineSpec, nodes } from '../model/cluster.js'
@@ -65,7 +65,7 @@ export const replaceMovedNodes = async (ctx: StepContext, seen: ReadonlyMap<stri
     const machine = nodes(cluster).find((one) => one.name === name)
     if (machine) {
       const podCIDR = podCidrOf(cluster, machine)
-      const spec = { ...next.spec, podCIDR, podCIDRs: [podCIDR] }
+      const spec = { ...next.spec, podCIDR, podCIDRs: podCidrsOf(cluster, machine) }
       await askApiServer(ctx, (client) => replace(client, { ...next, spec }))
       ctx.emit({ type: 'note', level: 'info', text: `has another address than before, so its pods now use ${podCIDR}`, machine: name })
     }

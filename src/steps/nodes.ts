@@ -1,6 +1,6 @@
 import { mapFewAtOnce } from '../base/few-at-once.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
-import { podCidrOf } from '../config/pod-cidr.js'
+import { podCidrOf, podCidrsOf } from '../config/pod-cidr.js'
 import { askApiServer, type NodeClient } from '../drain/access.js'
 import { cordonedFor, type Node, nodePath, uncordon } from '../drain/cordon.js'
 import { admitDaemonPods, keepsDaemonPodsAway } from '../drain/daemon-pods.js'
@@ -56,9 +56,7 @@ const nodeOf = ({ cluster }: StepContext, machine: MachineSpec, ofPlugin: Record
       },
     },
     spec: {
-      ...(cluster.network.plugin.kind === 'routed'
-        ? { podCIDR: podCidrOf(cluster, machine), podCIDRs: [podCidrOf(cluster, machine)] }
-        : {}),
+      ...(cluster.network.plugin.kind === 'routed' ? { podCIDR: podCidrOf(cluster, machine), podCIDRs: podCidrsOf(cluster, machine) } : {}),
       ...(taints.length > 0 || have?.spec?.taints ? { taints } : {}),
     },
   }

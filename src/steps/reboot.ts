@@ -95,7 +95,11 @@ const hasReported = async (ctx: StepContext, machine: string): Promise<boolean> 
 
 /** Without the rules of kube-proxy, pods that start on the node reach no Service. */
 const hasServiceRules = async ({ fleet }: StepContext, machine: string): Promise<boolean> => {
-  const rules = `nft list map ip kube-proxy service-ips | grep -q 'goto service-'`
+  const rules = [
+    `nft list map ip kube-proxy service-ips | grep -q 'goto service-'`,
+    'nft list chain ip nat KUBE-SERVICES | grep -q KUBE-SVC-',
+    `grep -q '^TCP' /proc/net/ip_vs`,
+  ].join(' || ')
   return (await fleet.machine(machine).sh(rules, { timeoutMs: 10_000, allowFailure: true })).exit === 0
 }
 

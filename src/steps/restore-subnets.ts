@@ -13,8 +13,9 @@ import type { StepContext } from './context.js'
 /** Beside the uploaded snapshot, so that it outlives an interrupted command. */
 const path = `${restoreStaging}/pod-subnets.json`
 
+/** With dual stack, a node has two, which are separated by a comma. */
 const subnetsOf = (all: readonly Node[]): Record<string, string> =>
-  Object.fromEntries(all.flatMap(({ metadata, spec }) => (spec?.podCIDR ? [[metadata.name, spec.podCIDR]] : [])))
+  Object.fromEntries(all.flatMap(({ metadata, spec }) => (spec?.podCIDR ? [[metadata.name, spec.podCIDRs?.join() ?? spec.podCIDR]] : [])))
 
 /** Before the restore. The API may be down, which is often the reason for it. */
 export const notePodSubnets = async (ctx: StepContext, machine: string): Promise<void> => {
@@ -40,12 +41,14 @@ export const keepPodSubnets = async (ctx: StepContext, absent: readonly string[]
   await askApiServer(ctx, async (client) => {
     const now = subnetsOf((await client.list<Node>('/api/v1/nodes')).items)
     for (const { name } of nodes(cluster)) {
-      const podCIDR = before[name]
-      if (podCIDR === undefined || podCIDR === now[name]) continue
-      const node = { apiVersion: 'v1', kind: 'Node', metadata: { name }, spec: { podCIDR, podCIDRs: [podCIDR] } }
-      if (now[name] === undefined && !Object.values(now).includes(podCIDR)) await client.apply(node, { manager: 'quorate-restore' })
+      const subnets = before[name]
+      if (subnets === undefined || subnets === now[name]) continue
+      const podCIDRs = subnets.split(',')
+      const node = { apiVersion: 'v1', kind: 'Node', metadata: { name }, spec: { podCIDR: podCIDRs[0], podCIDRs } }
+      const isTaken = Object.values(now).some((others) => others.split(',').some((other) => podCIDRs.includes(other)))
+      if (now[name] === undefined && !isTaken) await client.apply(node, { manager: 'quorate-restore' })
       else {
-        const text = `it loses the pod subnet ${podCIDR}. If its pods have no network then, run: quorate machine reboot ${name}`
+        const text = `it loses the pod subnet ${subnets}. If its pods have no network then, run: quorate machine reboot ${name}`
         ctx.emit({ type: 'note', level: 'warning', text, machine: name })
       }
     }

@@ -7,6 +7,8 @@ export interface Rules {
   mostBalancers: number
   /** Whether `virtualRouterId` has an effect. */
   usesRouterIds: boolean
+  /** Whether it can move `endpoint.ipv6Address` together with the virtual IP. */
+  movesIpv6: boolean
   /** The balancers whose address the manager cannot use. */
   unusableAddresses: (balancers: readonly MachineSpec[]) => { machine: MachineSpec; problem: Problem }[]
 }

@@ -10,8 +10,8 @@ if [ "$state" = ENDED ]; then
   case $SERVICE_RESULT in
     success | signal) ;;
     *)
-      sed -n '/virtual_ipaddress {/,/}/s/ dev / /p' /etc/keepalived/keepalived.conf |
-        while read -r address interface; do ip -4 address del "$address" dev "$interface" 2>/dev/null; done
+      sed -n '/virtual_ipaddress.* {/,/}/s/ dev / /p' /etc/keepalived/keepalived.conf |
+        while read -r address interface; do ip address del "$address" dev "$interface" 2>/dev/null; done
       ;;
   esac
   rm -f /run/keepalived-state-*

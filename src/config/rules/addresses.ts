@@ -4,7 +4,7 @@ import { machinePath, type Rule, type Subject } from './rule.js'
 
 /** Why a text is not an address, for the end of a sentence; '' if that is obvious. */
 export const addressFault = (text: string): string => {
-  if (/:[0-9a-f]*:/i.test(text)) return ' (IPv6 is not supported)'
+  if (/:[0-9a-f]*:/i.test(text)) return ' (an IPv6 address belongs in ipv6Address, beside this one)'
   if (/[:@]/.test(text)) return ' (write only the address; a user and a port have fields of their own)'
   if (text.includes('/')) return ' (remove the prefix length)'
   if (/^\d+(\.\d+){3}$/.test(text))

@@ -5,8 +5,6 @@ import { all, oneByOne, phase, type Stage, same } from '../../plan/phases.js'
 export interface TakeoverNeeds {
   /** The machines that `quorate adopt` found, and that are not taken over yet. */
   machines: readonly string[]
-  /** kube-proxy gets the mode nftables. */
-  changesProxyMode: boolean
   /** An API server that listens on all addresses must release the port for a load balancer beside it. */
   releasesPort: boolean
   /** The running control planes, if the endpoint moves away from one of them. */
@@ -19,7 +17,7 @@ export const backupStage: Stage = {
   phases: [phase('takeover/backup', 'a backup is saved, and etcd starts with it', 'cluster')],
 }
 
-export const takeoverStage = ({ machines, changesProxyMode, releasesPort, renamed = [] }: TakeoverNeeds): Stage => {
+export const takeoverStage = ({ machines, releasesPort, renamed = [] }: TakeoverNeeds): Stage => {
   const isOpen = (): boolean => machines.length > 0
   return {
     id: 'takeover',
@@ -57,9 +55,6 @@ export const takeoverStage = ({ machines, changesProxyMode, releasesPort, rename
         [same('takeover/flags'), same('balancer/start')],
         { awaits: true, rollout: oneByOne },
       ),
-      phase('takeover/proxy-rules', 'has no rules of the former mode of kube-proxy', nodes, [all('cluster/objects')], {
-        applies: () => changesProxyMode,
-      }),
     ],
     delays: {
       'machines/renew': [same('takeover/files')],
@@ -68,7 +63,7 @@ export const takeoverStage = ({ machines, changesProxyMode, releasesPort, rename
       'machines/install': [all('takeover/balancers')],
       'balancer/peers': [all('takeover/balancers')],
       'balancer/start': releasesPort ? [same('control-plane/start')] : [],
-      'claims/hold': [all('takeover/pods'), all('takeover/proxy-rules')],
+      'claims/hold': [all('takeover/pods')],
     },
   }
 }

@@ -38,7 +38,7 @@ The configuration from Debian's package, with one node and no resources, does no
   'Q4061 address-on-no-interface': {
     title: 'Address on no interface',
     message: 'no network interface of this machine has the address {address}',
-    remedy: 'compare with the output of: ip -4 address show; then correct the address of {machine} in the file',
+    remedy: 'compare with the output of: ip address show; then correct the address of {machine} in the file',
     explain: `A balancer adds the virtual IP to the interface that has the address of the machine. An address that a router
 translates, such as a floating IP of a cloud, is on no interface. In that case, use the cloud's load balancer
 (balancer: external) or balancer: node-local.`,

@@ -152,7 +152,7 @@ servers of the host.`,
   'Q4214 virtual-ip-in-use': {
     title: 'Virtual IP in use',
     message: 'another machine in the network already has the virtual IP {address} (hardware address {holder})',
-    remedy: 'choose a free address for spec.endpoint.address',
+    remedy: 'choose a free address in spec.endpoint',
     explain: `Clients would sometimes reach the other machine instead of the API. Some routers answer for all addresses of a
 network (proxy ARP); then the hardware address is that of the router, and a virtual IP cannot be used there.`,
     exit: 1,

@@ -13,7 +13,9 @@ export const nodeSettings = {
   kubeProxy: z
     .strictObject({
       enabled: enabled('false = kube-proxy is not installed, because your network plugin provides Services.'),
-      config: upstream('Fields of KubeProxyConfiguration. They are merged with those that quorate sets.').optional(),
+      config: upstream(
+        'Fields of KubeProxyConfiguration. They are merged with those that quorate sets. mode is nftables, iptables or ipvs.',
+      ).optional(),
     })
     .meta({ description: 'kube-proxy, which provides Services on every node.' })
     .optional(),

@@ -2,6 +2,7 @@ import type { z } from 'zod'
 import { controlPlaneSettings } from './control-plane.js'
 import { egressSettings } from './egress.js'
 import { etcdSettings } from './etcd.js'
+import { endpointIpv6Settings, machineIpv6Settings, networkIpv6Settings } from './ipv6.js'
 import { keepSettings, machineKeepSettings } from './keep.js'
 import { machineSettings } from './machine.js'
 import { endpointNameSettings, zoneSubnetSettings } from './names.js'
@@ -25,10 +26,12 @@ export const sections = {
     ...keepSettings,
   },
   endpoint: {
+    ...endpointIpv6Settings,
     ...endpointNameSettings,
   },
   network: {
     ...networkSettings,
+    ...networkIpv6Settings,
     ...zoneSubnetSettings,
   },
   controlPlane: {
@@ -41,6 +44,7 @@ export const sections = {
     ...dnsSettings,
   },
   machine: {
+    ...machineIpv6Settings,
     ...machineSettings,
     ...machineNodeSettings,
     ...machineKeepSettings,

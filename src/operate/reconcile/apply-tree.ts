@@ -2,6 +2,7 @@ import { lifetimes } from '../../config/lifetimes.js'
 import { addons } from '../../features/addons/operate/scope.js'
 import { withKeysOfSecrets } from '../../features/encryption/operate/phases.js'
 import { hardening } from '../../features/hardening/operate.js'
+import { formerProxyMode } from '../../features/proxy-mode/operate.js'
 import { backupBeforeTakeover } from '../../features/takeover/operate/backup.js'
 import { takeoverOfKubeadm } from '../../features/takeover/operate/tree.js'
 import { hasLoaded } from '../../image/loaded.js'
@@ -65,6 +66,7 @@ export const applyTree = async (
     await trialOfPrograms(session, options), // the same in an upgrade, which stops instead
     core.etcdMembers, // promote learners, remove former members
     core.services, // nodes, network plugin, kube-proxy, CoreDNS, the records of kubeadm
+    await formerProxyMode(session), // remove its rules
     await deletedNodes(session, options), // register them again
     await addons(session, options), // built-in ones, manifests, charts
     await hardening(session), // Pod Security of namespaces, permissions of files

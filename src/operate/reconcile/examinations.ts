@@ -1,3 +1,4 @@
+import { examineSecondVirtualIp } from '../../features/dual-stack/operate.js'
 import { examineEncryption } from '../../features/encryption/operate/refusals.js'
 import { examineHostedFiles } from '../../features/hosted/operate/examine-files.js'
 import { examineTakeover } from '../../features/takeover/operate/examine.js'
@@ -26,6 +27,7 @@ const examinations = {
   newHosts: examineNewHosts,
   queues: examineQueues,
   addresses: examineAddresses,
+  secondVirtualIp: examineSecondVirtualIp,
   names: examineNames,
   pullPasswords: ({ target, baseline }, dataLost) => examinePullPasswords(target.cluster, baseline.files[0], dataLost, target.fleet.isLab),
   encryption: examineEncryption,

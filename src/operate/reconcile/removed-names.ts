@@ -1,3 +1,4 @@
+import { ipv6Addresses } from '../../features/dual-stack/model.js'
 import { type Cluster, endpointNames, entryAddresses } from '../../model/cluster.js'
 import { type Problem, problem } from '../../model/problem.js'
 import type { Context } from '../change/context.js'
@@ -7,8 +8,10 @@ const covers = (pattern: string, name: string): boolean => pattern === name || p
 
 /** The names that the certificates of the API servers lose. */
 const removedNames = (applied: Cluster, wanted: Cluster): string[] => {
-  const kept = [...endpointNames(wanted), ...entryAddresses(wanted)]
-  return [...new Set(endpointNames(applied))].filter((name) => !kept.some((one) => covers(one, name)))
+  const kept = [...endpointNames(wanted), ...entryAddresses(wanted), ...ipv6Addresses([wanted.endpoint])]
+  return [...new Set([...endpointNames(applied), ...ipv6Addresses([applied.endpoint])])].filter(
+    (name) => !kept.some((one) => covers(one, name)),
+  )
 }
 
 /** Refuses to remove the name that quorate has written into kubeconfigs, unless the loss is accepted. Warns of all others. */

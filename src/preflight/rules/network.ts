@@ -1,3 +1,4 @@
+import { ipv6MachineSubnets, ipv6Of, podSubnets } from '../../features/dual-stack/model.js'
 import { balancers, type Cluster, hasVirtualIp, machineSubnets, nodes } from '../../model/cluster.js'
 import { carries } from '../../observe/machine-facts.js'
 import { firewallPortsOn } from '../../render/firewall-ports.js'
@@ -31,9 +32,12 @@ export const ports: Rule = (subject) => {
 export const address: Rule = (subject) => {
   const { cluster, machine, facts } = subject
   const isNeeded = hasVirtualIp(cluster) && balancers(cluster).includes(machine)
-  return isNeeded && !carries(facts.addresses, machine.address)
-    ? [error(subject, 'address-on-no-interface', { address: machine.address })]
-    : []
+  const second = ipv6Of(machine)
+  const absent = [
+    ...(isNeeded && !carries(facts.addresses, machine.address) ? [machine.address] : []),
+    ...(second && !carries(facts.ipv6Addresses ?? {}, second) ? [second] : []),
+  ]
+  return absent.map((address) => error(subject, 'address-on-no-interface', { address }))
 }
 
 /** CoreDNS forwards requests to the name servers of the host, and apt must resolve the name of the package server. */
@@ -48,7 +52,9 @@ export const nameServers: Rule = (subject) => {
 
 /** Subnets of the cluster that firewalld on a host may block. */
 export const blockedSubnets = (cluster: Cluster, { trusted }: HostFacts): string[] =>
-  trusted ? [cluster.network.podSubnet, ...machineSubnets(cluster)].filter((one) => !trusted.includes(one)) : []
+  trusted
+    ? [...podSubnets(cluster), ...machineSubnets(cluster), ...ipv6MachineSubnets(cluster)].filter((one) => !trusted.includes(one))
+    : []
 
 /** firewalld does not allow other programs to change its rules. */
 export const firewalld: Rule = (subject) => {
@@ -81,8 +87,11 @@ export const nftSets: Rule = (subject) => {
 
 export const virtualIp: Rule = (subject) => {
   const { cluster, facts } = subject
-  if (!facts.virtualIpHolder) return []
-  return [error(subject, 'virtual-ip-in-use', { address: cluster.endpoint.address, holder: facts.virtualIpHolder })]
+  const found = [
+    { address: cluster.endpoint.address, holder: facts.virtualIpHolder },
+    { address: ipv6Of(cluster.endpoint), holder: facts.ipv6VirtualIpHolder },
+  ]
+  return found.flatMap(({ address, holder }) => (address && holder ? [error(subject, 'virtual-ip-in-use', { address, holder })] : []))
 }
 
 export const coveringRoutes: Rule = (subject) => {

@@ -1,4 +1,5 @@
 import { wholeSeconds } from '../../base/duration.js'
+import { ipv6Of } from '../../features/dual-stack/model.js'
 import { balancers, type Cluster, entriesOf, type MachineSpec, type RoutedEntry } from '../../model/cluster.js'
 import { libexec } from '../../model/managed-file.js'
 import type { Timing } from '../../model/timing.js'
@@ -72,6 +73,12 @@ const checkBlock = (cluster: Cluster, timing: Timing): string[] => {
   ]
 }
 
+/** Adverts for IPv4 cannot list an IPv6 address. keepalived still moves and announces it with the instance of the endpoint. */
+const ipv6Lines = ({ endpoint }: Cluster, iface: string, entry: RoutedEntry): string[] =>
+  endpoint.ipv6Address && entry.address === endpoint.address
+    ? ['  virtual_ipaddress_excluded {', `    ${ipv6Of(endpoint)}/128 dev ${iface}`, '  }']
+    : []
+
 /**
  * Each address has an instance of its own. Balancers reject adverts with other addresses than their own, so if one instance had several, each
  * balancer would take all of them while one after another is changed. Its name contains the address, because a reload that gives an instance
@@ -92,6 +99,7 @@ const instanceBlock = (cluster: Cluster, machine: MachineSpec, timing: Timing, i
     '  virtual_ipaddress {',
     `    ${virtualAddress(entry)} dev ${iface}`,
     '  }',
+    ...ipv6Lines(cluster, iface, entry),
     '  track_script {',
     '    proxy',
     '  }',

@@ -5,5 +5,6 @@ export const rules: Rules = {
   // VRRP priorities start at 250 and decrease by 20. The minimum is 1.
   mostBalancers: 13,
   usesRouterIds: true,
+  movesIpv6: true,
   unusableAddresses: () => [],
 }

@@ -7,6 +7,7 @@ export const rules: Rules = {
   fewestBalancers: 3,
   mostBalancers: 16,
   usesRouterIds: false,
+  movesIpv6: false,
   unusableAddresses: (balancers) => {
     // Other rules report addresses that are invalid or the same.
     const valid = balancers.filter(({ address }) => parseAddress(address) !== undefined)

@@ -27,7 +27,8 @@ const patience = 45
 
 /** A node that does not respond must not keep the component in the cluster. */
 const removeServiceRules = async ({ cluster, fleet, emit }: StepContext): Promise<void> => {
-  const script = guestScript('steps/remove-service-rules.sh', { patience })
+  const script =
+    guestScript('steps/remove-service-rules.sh', { patience }) + guestScript('steps/former-proxy-rules.sh', { verb: 'clear', patience })
   const remove = async (machine: string): Promise<void> => {
     const reason = await fleet
       .machine(machine)

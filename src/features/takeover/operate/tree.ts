@@ -1,5 +1,4 @@
 import { type Cluster, controlPlanes, nodes, sameMachine } from '../../../model/cluster.js'
-import { hasKubeProxy } from '../../../model/node.js'
 import type { Session } from '../../../operate/access/session.js'
 import type { Contribution } from '../../../operate/change/contribution.js'
 import { formerEntry } from '../../../operate/reconcile/pinned-clients.js'
@@ -13,7 +12,6 @@ import { takeOverBalancers } from '../steps/balancers.js'
 import { endOwnersKubeletFlags } from '../steps/kubelet-flags.js'
 import { withKubernetesService, withoutSpareSlice } from '../steps/kubernetes-service.js'
 import { setOwnersFilesAside } from '../steps/owners-files.js'
-import { removeFormerProxyRules } from '../steps/proxy-rules.js'
 import { readyPodsWork } from '../steps/ready-pods.js'
 import { keepTakeover, readTakeover, type Takeover } from './record.js'
 
@@ -46,12 +44,11 @@ export const takeoverOfKubeadm = async (session: Session): Promise<Contribution>
   const files = await possibleFiles(state)
   const needs = {
     machines: [...(ctx.adopted?.machines.keys() ?? [])],
-    changesProxyMode: hasKubeProxy(cluster) && !cluster.keep?.kubeProxy && files.some(({ keep }) => keep?.kubeProxy),
     renamed: ctx.adopted && files[0] && formerEntry(files[0], cluster) ? controlPlanes(files[0]).map(({ name }) => name) : [],
     releasesPort: files.some((running) => releasesPort(running, cluster)),
   }
   const pods = readyPodsWork(nodes(cluster).flatMap(({ name }) => (needs.machines.includes(name) ? [name] : [])))
-  const hasStage = needs.machines.length > 0 || needs.renamed.length > 0 || needs.changesProxyMode || needs.releasesPort
+  const hasStage = needs.machines.length > 0 || needs.renamed.length > 0 || needs.releasesPort
   return {
     stages: hasStage ? [takeoverStage(needs)] : [],
     around: {
@@ -65,7 +62,6 @@ export const takeoverOfKubeadm = async (session: Session): Promise<Contribution>
       'takeover/balancers': takeOverBalancers,
       'takeover/flags': pods.noting(endOwnersKubeletFlags),
       'takeover/pods': pods.awaiting,
-      'takeover/proxy-rules': removeFormerProxyRules,
     },
   }
 }

@@ -56,7 +56,7 @@ machines.`,
     title: 'Invalid subnet',
     message: '{field} is "{found}", which is not an IPv4 subnet',
     remedy: 'write an address, a slash and a prefix length, for example 10.244.0.0/16',
-    explain: `Subnets use CIDR notation: the first address, a slash and the prefix length. IPv6 is not supported yet.`,
+    explain: `Subnets use CIDR notation: the first address, a slash and the prefix length. IPv6 subnets belong in spec.network.ipv6.`,
     exit: 2,
   },
   'Q1108 subnet-has-host-bits': {

@@ -1,6 +1,6 @@
-import { guestScript } from '../../../machine/guest-script.js'
-import type { StepContext } from '../../../steps/context.js'
-import type { StepWork } from '../../../steps/step.js'
+import { guestScript } from '../../machine/guest-script.js'
+import type { StepContext } from '../../steps/context.js'
+import type { StepWork } from '../../steps/step.js'
 
 /** The DaemonSet replaces its pods one after another, so the last node waits for all others. */
 const patienceOf = ({ cluster }: StepContext): number => 120 + 20 * cluster.machines.length

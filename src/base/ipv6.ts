@@ -1,0 +1,47 @@
+import { isIPv6 } from 'node:net'
+
+/** An IPv6 subnet, including both ends. */
+export interface Ipv6Subnet {
+  first: bigint
+  last: bigint
+  length: number
+}
+
+const isAddress = (text: string): boolean => isIPv6(text) && !text.includes('%')
+
+/** An IPv6 address as `ip` prints it (RFC 5952). Other texts stay as they are. */
+export const shortIpv6 = (text: string): string => (isAddress(text) ? new URL(`http://[${text}]`).hostname.slice(1, -1) : text)
+
+/** Undefined if the text is not an IPv6 address. */
+export const parseIpv6 = (text: string): bigint | undefined => {
+  if (!isAddress(text)) return undefined
+  const [head = [], tail = []] = shortIpv6(text)
+    .split('::')
+    .map((part) => part.split(':').filter(Boolean))
+  const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill('0'), ...tail]
+  return BigInt(`0x${groups.map((group) => group.padStart(4, '0')).join('')}`)
+}
+
+export const formatIpv6 = (address: bigint): string =>
+  shortIpv6(
+    address
+      .toString(16)
+      .padStart(32, '0')
+      .replace(/.{4}(?!$)/g, '$&:'),
+  )
+
+/** Converts `ADDRESS/LENGTH` and ignores the host bits. Undefined if the text is not a CIDR. */
+export const parseIpv6Subnet = (text: string): Ipv6Subnet | undefined => {
+  const [, base = '', length = ''] = /^(.*)\/(0|[1-9]\d*)$/.exec(text) ?? []
+  const address = parseIpv6(base)
+  if (address === undefined || Number(length) > 128) return undefined
+  const size = 1n << BigInt(128 - Number(length))
+  const first = (address / size) * size
+  return { first, last: first + size - 1n, length: Number(length) }
+}
+
+/** A subnet without host bits, as `ip` prints it. Other texts stay as they are. */
+export const shortIpv6Subnet = (text: string): string => {
+  const subnet = parseIpv6Subnet(text)
+  return subnet ? `${formatIpv6(subnet.first)}/${subnet.length}` : text
+}

@@ -1,0 +1,34 @@
+import { ipv6PodCidrOf } from '../../config/pod-cidr.js'
+import { type Cluster, type MachineSpec, nodes } from '../../model/cluster.js'
+import { libexec, type ManagedFile } from '../../model/managed-file.js'
+import { guestFile } from '../../package.js'
+import { ipv6Addresses, ipv6Of, ipv6Subnets } from './model.js'
+
+export const ipv6ScriptPath = `${libexec}/network-ipv6`
+
+/** Whether the machine forwards IPv6 packets to pods. */
+export const forwardsIpv6 = (cluster: Cluster, machine: MachineSpec): boolean =>
+  machine.ipv6Address !== undefined && nodes(cluster).some(({ name }) => name === machine.name)
+
+const isRouted = ({ network }: Cluster): boolean => network.plugin.kind === 'routed'
+
+/** Variables of guest/services/network-ipv6.sh and firewall.sh. */
+export const ipv6Variables = (cluster: Cluster, machine: MachineSpec): Record<string, string> => {
+  const [subnets, address] = [ipv6Subnets(cluster), ipv6Of(machine)]
+  if (!subnets || !address) return {}
+  const ofNode = { PODS6: subnets.podSubnet, ...(isRouted(cluster) ? { POD_SUBNET6: subnets.podSubnet } : {}) }
+  return { ADDRESS6: address, MACHINES6: ipv6Addresses(cluster.machines).join(), ...(forwardsIpv6(cluster, machine) ? ofNode : {}) }
+}
+
+/** `unit` is the service that runs the script. */
+export const ipv6Files = (cluster: Cluster, machine: MachineSpec, unit: string): ManagedFile[] => {
+  if (!forwardsIpv6(cluster, machine)) return []
+  const routeTo = (node: MachineSpec): string =>
+    node.name === machine.name
+      ? `unreachable ${ipv6PodCidrOf(cluster, node)} metric 2000\n`
+      : `${ipv6PodCidrOf(cluster, node)} via ${ipv6Of(node)}\n`
+  return [
+    { path: ipv6ScriptPath, content: guestFile('services/network-ipv6.sh'), mode: 0o755, unit },
+    ...(isRouted(cluster) ? [{ path: '/etc/quorate/pod-routes6', content: nodes(cluster).map(routeTo).join(''), unit }] : []),
+  ]
+}
