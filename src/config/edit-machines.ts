@@ -1,7 +1,7 @@
 import { isMap, isSeq, parseDocument, type YAMLMap, type YAMLSeq } from 'yaml'
 import type { MachineSpec } from '../model/cluster.js'
 
-export type MachineRow = Pick<MachineSpec, 'name' | 'address' | 'zone' | 'roles'>
+export type MachineRow = Pick<MachineSpec, 'name' | 'address' | 'ipv6Address' | 'zone' | 'roles'>
 
 const machinesOf = (text: string): { rows: YAMLMap[]; list: YAMLSeq } => {
   const list = parseDocument(text).getIn(['spec', 'machines'], true)
@@ -21,8 +21,8 @@ const lineEnd = (text: string, offset: number): number => {
   return end < 0 ? text.length : end + 1
 }
 
-const rowText = ({ name, address, zone, roles }: MachineRow): string =>
-  `{ name: ${name}, address: ${address}, ${zone === undefined ? '' : `zone: ${zone}, `}roles: [${roles.join(', ')}] }`
+const rowText = ({ name, address, ipv6Address, zone, roles }: MachineRow): string =>
+  `{ name: ${name}, address: ${address}, ${ipv6Address ? `ipv6Address: ${JSON.stringify(ipv6Address)}, ` : ''}${zone === undefined ? '' : `zone: ${zone}, `}roles: [${roles.join(', ')}] }`
 
 /** Adds machines after the last one. Keeps the rest of the file, including comments and formatting. */
 export const addMachines = (text: string, machines: readonly MachineRow[]): string => {
@@ -51,10 +51,13 @@ export const removeMachines = (text: string, names: readonly string[]): string =
   return cuts.reduceRight((rest, [from, to]) => rest.slice(0, from) + rest.slice(to), text)
 }
 
-/** Changes the address of one machine. */
-export const moveMachine = (text: string, name: string, address: string): string => {
+const withField = (text: string, name: string, field: string, written: string): string => {
   const row = machinesOf(text).rows.find((one) => one.get('name') === name)
-  const value = row?.get('address', true) as { range?: [number, number, number] } | undefined
-  if (!value?.range) throw new Error(`the file has no address of ${name}`)
-  return text.slice(0, value.range[0]) + address + text.slice(value.range[1])
+  const value = row?.get(field, true) as { range?: [number, number, number] } | undefined
+  if (!value?.range) throw new Error(`the file has no ${field} of ${name}`)
+  return text.slice(0, value.range[0]) + written + text.slice(value.range[1])
 }
+
+/** Changes the addresses of one machine. */
+export const moveMachine = (text: string, name: string, address: string, ipv6Address?: string): string =>
+  withField(ipv6Address ? withField(text, name, 'ipv6Address', JSON.stringify(ipv6Address)) : text, name, 'address', address)

@@ -51,6 +51,9 @@ const full = initText({ name: 'demo', controlPlanes: 3, workers: 2, balancers: 2
   )
   .replace('    also:', '    name: api.corp.example\n    extraNames: [k8s.corp.example]\n    also:')
   .replace('roles: [worker] }\n', 'roles: [worker], ssh: { address: w.corp.example, user: admin, port: 2222, jump: bastion } }\n')
+  .replace('    plugin: routed\n', '    plugin: routed\n    ipv6: { podSubnet: "fd00:1::/48", serviceSubnet: "fd00:2::/112" }\n')
+  .replace('    also:', '    ipv6Address: fd00:3::10\n    also:')
+  .replace(/(name: \S+ +address: 10\.99\.0\.(\d+),)/g, '$1 ipv6Address: "fd00:3::$2",')
 
 type Path = (string | number)[]
 const fields: { path: Path; value: unknown }[] = []

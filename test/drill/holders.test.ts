@@ -201,3 +201,18 @@ it('limits the number and the length of outages if a fault can cause several', (
   expect(verdictOf(2, [5100, 5900])).toBe('pass')
   expect(verdictOf(2, [5500, 6100])).toBe('fail')
 })
+
+it('judges IPv6 by the prediction for IPv4', () => {
+  const verdictWith = (second: object) => {
+    const result = { total: 100, voided: 0, failed: 0, spanMs: 0, longestMs: 0, uncertaintyMs: 20, errors: {} }
+    const measured = [
+      { ...result, probe: 'new connection' },
+      { ...result, probe: 'new connection, IPv6', ...second },
+    ]
+    return judged({ measured, predicted: { probe: 'new connection', worstMs: 1000, formula: '' } })
+  }
+  expect(verdictWith({ failed: 3, spanMs: 900, returnedMs: 2000 })).toEqual(['pass'])
+  expect(verdictWith({ failed: 9, spanMs: 2000, returnedMs: 3000 })).toEqual(['fail', 'outage-over-budget'])
+  expect(verdictWith({ failed: 9, spanMs: 900 })).toEqual(['fail', 'service-never-returned'])
+  expect(verdictWith({ total: 0 })).toEqual(['not-evaluated', 'too-few-samples'])
+})

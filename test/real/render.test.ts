@@ -460,6 +460,27 @@ $firewall close; show | diff /tmp/before - && echo restored`
     }
   })
 
+  withProgram('/usr/sbin/xtables-nft-multi')('gets rules for each family with dual stack, behind those of kube-proxy', async () => {
+    const script = `mkdir -p /run/lock; show() { nft -s list ruleset 2>/dev/null; }
+ip6tables -P FORWARD DROP; ip6tables -N KUBE-FORWARD; ip6tables -A FORWARD -j KUBE-FORWARD
+nft 'table inet own { chain input { ${base('input')} }; }'; show >/tmp/before
+set -a; . /etc/quorate/network; PODS6=fd00:1::/48 MACHINES6=fd00:2::1,fd00:2::2 IPVS_SERVICES=10.96.0.0/16,fd00:3::/112
+firewall=/usr/local/libexec/quorate/firewall; $firewall open && $firewall check
+ip6tables -S FORWARD | sed -n 's/ -m comment.*//; /^-A/p'; nft list table inet own | grep -o 'ip6* daddr [^ ]*\\|ip6 saddr.* tcp' | sort
+env -i PATH="$PATH" $firewall close; show | diff /tmp/before - && echo restored`
+    const { output } = await runInside(root, filesOf(stacked(), 'cp-1'), ['/bin/sh', '-c', script], { address: '10.99.0.21' })
+    expect(output.trim().split('\n')).toEqual([
+      ...['-j KUBE-FORWARD', '-d fd00:1::/48', '-s fd00:1::/48'].map((rule) => `-A FORWARD ${rule}`),
+      ...[
+        'ip daddr 10.96.0.0/16',
+        'ip6 daddr fd00:3::/112',
+        'ip6 saddr fd00:1::/48 tcp',
+        'ip6 saddr { fd00:2::1, fd00:2::2 } tcp',
+        'restored',
+      ],
+    ])
+  })
+
   withProgram('/usr/sbin/xtables-nft-multi')('accepts no packet of a pod before the network plugin has applied its policies', async () => {
     const script = `mkdir -p /run/lock
 nft 'table ip calico { chain filter-FORWARD { type filter hook forward priority 0; ip saddr 10.244.0.0/16 accept comment "quorate-1"; drop; }; }'

@@ -49,7 +49,7 @@ esac`,
   program('firewall', `echo "firewall $1 $POD_SUBNET" >> ${dir}/log`)
   const script = guestFile('services/network-watch.sh')
     .replaceAll('/etc/quorate/', `${dir}/`)
-    .replace('/proc/sys/net/ipv4', `"${dir}/$(cat ${dir}/check)"`)
+    .replace('/proc/sys/net/$1', `${dir}/$(cat ${dir}/check)/\${1#ipv4/}`)
     .replace(/\$\{0%.{3}/, dir)
   execFileSync('sh', [], { input: script, env: { PATH: `${dir}:${process.env.PATH}` } })
   const log = readFileSync(join(dir, 'log'), 'utf8').trim().split('\n')

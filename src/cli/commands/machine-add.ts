@@ -20,7 +20,14 @@ export const machineAdd = defineCommand({
   summary: 'Add machines to a running cluster',
   about:
     'Adds the machines to the cluster file and then applies it, like quorate apply or up, and measures the outage for clients. New etcd members join one at a time and get a vote after they have copied the data. You can also edit the file yourself and apply it.',
-  arguments: [{ name: 'machine', about: 'NAME=ADDRESS; the address is optional for lab machines', required: true, variadic: true }],
+  arguments: [
+    {
+      name: 'machine',
+      about: 'NAME=ADDRESS, with dual stack NAME=IPV4,IPV6; the address is optional for lab machines',
+      required: true,
+      variadic: true,
+    },
+  ],
   flags: [
     { flags: '--file <file>', about: 'Cluster file; without one: $QUORATE_FILE, then ./cluster.yaml' },
     {
@@ -42,8 +49,9 @@ export const machineAdd = defineCommand({
     const { machines: words, file } = machinesAndFile(given, context, 'machine add')
     const wanted = await rolesOf(given.flags.roles)
     const machines = words.map((word) => {
-      const [name = '', address] = word.split('=')
-      return { name, ...(address ? { address } : {}) }
+      const [name = '', addresses = ''] = word.split('=')
+      const [address, ipv6Address] = addresses.split(',')
+      return { name, ...(address ? { address } : {}), ...(ipv6Address ? { ipv6Address } : {}) }
     })
     const request = { machines, ...(wanted ? { roles: wanted } : {}), ...(typeof zone === 'string' ? { zone } : {}) }
     return finishMachineChange('machine add', file, given, context, (verbs) => verbs.prepareAdd(file, request))

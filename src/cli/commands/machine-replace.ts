@@ -8,7 +8,11 @@ export const machineReplace = defineCommand({
   about:
     'Removes the etcd member of the machine and adds it again as a learner, which copies the data from the other members. Then applies the file. Use it if check or apply reports that a member lost its data. With --address, another host replaces the machine: quorate writes the new address to the file, and removes the old host from the cluster if it still responds.',
   arguments: [machineArgument, fileArgument],
-  flags: [{ flags: '--address <address>', about: 'Address of another host that replaces the machine' }, goneFlag, ...applyFlags],
+  flags: [
+    { flags: '--address <address>', about: 'Address of another host that replaces the machine; with dual stack, IPV4,IPV6' },
+    goneFlag,
+    ...applyFlags,
+  ],
   examples: [
     { run: 'quorate machine replace cp-2 prod.yaml', why: 'cp-2 came back with an empty disk' },
     { run: 'quorate machine replace cp-2 prod.yaml --address 10.0.0.24', why: 'replace the host of cp-2' },

@@ -113,7 +113,9 @@ export const fixedIpv6 = (applied: Cluster, wanted: Cluster): Problem[] => {
     ...subnetFields.flatMap((field) => refusal([...sectionPath, field], was[field], now[field])),
     ...wanted.machines.flatMap((machine, i) => {
       const before = applied.machines.find((other) => sameMachine(other, machine))
-      return before ? refusal(machinePath(i, 'ipv6Address'), ipv6Of(before), ipv6Of(machine)) : []
+      // A lab machine gets its addresses once.
+      const isFixed = before && (nodes(applied).includes(before) || !before.ssh)
+      return isFixed ? refusal(machinePath(i, 'ipv6Address'), ipv6Of(before), ipv6Of(machine)) : []
     }),
   ]
 }

@@ -1,4 +1,4 @@
-import { shortIpv6, shortIpv6Subnet } from '../../base/ipv6.js'
+import { formatIpv6, parseIpv6, shortIpv6, shortIpv6Subnet } from '../../base/ipv6.js'
 import type { Cluster, MachineSpec } from '../../model/cluster.js'
 import { defaultIpv6Subnets } from '../../model/settings/ipv6.js'
 
@@ -34,3 +34,12 @@ export const nodeAddresses = (machine: MachineSpec): string[] => [machine.addres
 export const ipv6MachineSubnets = ({ machines }: Cluster): string[] => [
   ...new Set(ipv6Addresses(machines).map((address) => shortIpv6Subnet(`${address}/64`))),
 ]
+
+/** For a new machine of a lab: the first free address after that of the last machine. Undefined without dual stack. */
+export const freeIpv6Address = ({ machines, endpoint }: Cluster): string | undefined => {
+  const used = ipv6Addresses([endpoint, ...machines]).map(parseIpv6)
+  let next = used.at(-1)
+  if (next === undefined) return undefined
+  while (used.includes(next)) next++
+  return formatIpv6(next)
+}

@@ -1,5 +1,6 @@
 import { formatAddress, parseAddress, prefixLength } from '../../base/ipv4.js'
 import { addMachines, type MachineRow, moveMachine, removeMachines } from '../../config/edit-machines.js'
+import { freeIpv6Address } from '../../features/dual-stack/model.js'
 import { withoutMachineKeep } from '../../features/takeover/config.js'
 import { pick } from '../../machine/ssh-fleet.js'
 import { type Cluster, etcdMachines, type MachineSpec, type Role, workers } from '../../model/cluster.js'
@@ -20,6 +21,8 @@ export interface NewMachine {
   name: string
   /** Optional for machines in a lab. Default: a free address. */
   address?: string
+  /** With dual stack. The same default. */
+  ipv6Address?: string
 }
 
 export interface AddRequest {
@@ -77,7 +80,7 @@ export const prepareAdd = async (file: string, request: AddRequest): Promise<Mac
   const edit = (text: string, before: Cluster): string => {
     let cluster = before
     const rows: MachineRow[] = []
-    for (const { name, address } of request.machines) {
+    for (const { name, address, ipv6Address } of request.machines) {
       const known = before.machines.find((one) => one.name === name)
       // The command was interrupted and runs again.
       if (known && (address === undefined || address === known.address || address === known.hostName)) continue
@@ -90,7 +93,14 @@ export const prepareAdd = async (file: string, request: AddRequest): Promise<Mac
           what: `${name} has no address`,
           remedy: `write the address of the host behind the name: quorate machine add ${name}=ADDRESS`,
         })
-      const row = { name, address: address ?? addressFor(cluster, roles), roles, ...(zone === undefined ? {} : { zone }) }
+      const second = ipv6Address ?? (placeOf(before) === 'lab' ? freeIpv6Address(cluster) : undefined)
+      const row = {
+        name,
+        address: address ?? addressFor(cluster, roles),
+        ...(second ? { ipv6Address: second } : {}),
+        roles,
+        ...(zone === undefined ? {} : { zone }),
+      }
       rows.push(row)
       cluster = { ...cluster, machines: [...cluster.machines, row] }
     }
@@ -124,8 +134,9 @@ export const prepareRemove = async (file: string, names: readonly string[]): Pro
   return changeOf('machine remove', file, names, await editClusterFile(file, edit, explain))
 }
 
-/** Replaces the host of a machine. The new host has another address, but the same name and roles. */
-export const prepareMove = async (file: string, name: string, address: string): Promise<MachineChange> => {
+/** Replaces the host of a machine. The new host has another address, but the same name and roles. With dual stack, `addresses` is IPV4,IPV6. */
+export const prepareMove = async (file: string, name: string, addresses: string): Promise<MachineChange> => {
+  const [address = '', ipv6Address] = addresses.split(',')
   const edit = (text: string, cluster: Cluster): string => {
     const known = cluster.machines.find((one) => one.name === name)
     const isMoved = known !== undefined && address !== known.address && address !== known.hostName
@@ -135,8 +146,14 @@ export const prepareMove = async (file: string, name: string, address: string): 
         what: `the ssh.address of ${name} would still lead to the previous host`,
         remedy: 'change address and ssh.address in the file, then run: quorate apply --remove-machines',
       })
+    if (ipv6Address && known && !known.ipv6Address)
+      throw problemError('invalid-usage', {
+        command: 'machine replace',
+        what: `${name} has no ipv6Address`,
+        remedy: `write --address ${address}`,
+      })
     // The new host has none of the programs that the previous one kept.
-    return moveMachine(isMoved ? withoutMachineKeep(text, [name]) : text, name, address)
+    return moveMachine(isMoved ? withoutMachineKeep(text, [name]) : text, name, address, ipv6Address)
   }
   return changeOf('machine replace', file, [name], await editClusterFile(file, edit))
 }

@@ -1,0 +1,70 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { stringify } from 'yaml'
+import { openLab } from '../src/lab/lab.js'
+import { inNamespace } from '../src/lab/network.js'
+import type { MachineSpec, Role } from '../src/model/cluster.js'
+import { openLink } from '../test/lab/link.js'
+import { quorate } from '../test/lab/quorate.js'
+import { labImage, labState, machinesOnly } from '../test/lab/support.js'
+import { collect, report } from './support/figures.js'
+import { countFrom } from './support/settings.js'
+
+// How many round trips longer the commands take that change nothing, with 100 ms between the operator and the hosts.
+//   scripts/bench slow-link --hosts=7   only with this number of hosts
+const roundTripMs = 100
+const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
+const sizes = (/--hosts=([\d,]+)/.exec(process.argv.join(' '))?.[1] ?? '7,20').split(',').map(Number)
+const [name, subnet] = ['bench-link', '10.99.0.0/24']
+const { values, note } = collect()
+
+const rolesOf = (index: number): Role[] => (index < 2 ? ['balancer'] : index < 5 ? ['control-plane', 'etcd'] : ['worker'])
+const hosts = (count: number): MachineSpec[] =>
+  Array.from({ length: count }, (_, i) => ({ name: `m-${i + 1}`, address: `10.99.0.${11 + i}`, roles: rolesOf(i) }))
+
+const { root, clean } = labState(name)
+const lab = openLab({ ...machinesOnly(name, 0, subnet), machines: hosts(Math.max(...sizes)) }, root)
+const [file, state] = [join(root, 'cluster.yaml'), join(root, 'operator')]
+
+const msOf = async (verb: string, prefix: readonly string[]): Promise<number> => {
+  const { exit, out, err, ms } = await quorate([verb, file], { state, cwd: root, prefix }).ended
+  if (exit !== 0) throw new Error(`${verb} ended with ${exit}\n${out}\n${err}`)
+  return ms
+}
+
+const link = await openLink(lab.fleet, subnet)
+try {
+  await lab.prepare(undefined, { pulls: false })
+  const image = await labImage()
+  for (const [i, size] of sizes.entries()) {
+    const machines = hosts(size)
+    await Promise.all(machines.slice(sizes[i - 1] ?? 0).map((machine) => lab.boot(machine.name, image)))
+    const ssh = { user: 'root', identityFile: lab.paths.identity, knownHostsFile: lab.paths.knownHosts }
+    const spec = { endpoint: { address: '10.99.0.10' }, timing: 'standard', ssh, machines }
+    writeFileSync(file, stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name }, spec }))
+    await msOf('apply', inNamespace(lab.paths))
+
+    for (let round = 0; round < rounds; round++)
+      for (const verb of ['status', 'plan', 'apply']) {
+        link.roundTripMs = 0
+        const nearMs = await msOf(verb, link.prefix)
+        link.roundTripMs = roundTripMs
+        const farMs = await msOf(verb, link.prefix)
+        note(`${verb}, ${size} hosts: without delay`, nearMs / 1000)
+        note(`${verb}, ${size} hosts: round trips more`, (farMs - nearMs) / roundTripMs)
+      }
+  }
+} finally {
+  link.close()
+  await lab.fleet.close()
+  await clean()
+}
+
+report(
+  'A slow link',
+  Object.entries(values).map(([figure, all]) =>
+    figure.endsWith('more')
+      ? { name: figure, unit: '', values: all, goal: { at: 'most', value: 20 } }
+      : { name: figure, unit: 's', values: all },
+  ),
+)

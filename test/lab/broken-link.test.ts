@@ -1,0 +1,77 @@
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { openLab } from '../../src/lab/lab.js'
+import type { Event } from '../../src/model/event.js'
+import { clusters, machine, started } from './clusters.js'
+import { type Link, openLink } from './link.js'
+import { labImage, labState, machinesOnly } from './support.js'
+
+/** The link between the operator and three bare hosts breaks. Each test needs the one before. */
+const name = 't-link'
+const machines = [1, 2, 3].map((n) => machine(`cp-${n}`, 20 + n, ['control-plane', 'etcd', 'worker', 'balancer']))
+const { root, clean } = labState(name)
+const lab = openLab({ ...machinesOnly(name, 0, '10.99.0.0/24'), machines }, root)
+const operator = clusters()
+const ssh = { user: 'root', identityFile: lab.paths.identity, knownHostsFile: lab.paths.knownHosts }
+const fileWith = (fields: object = {}) => operator.file(name, { ssh, machines, timing: 'standard', ...fields })
+let link: Link
+
+const sh = async (host: string, script: string) => (await lab.fleet.machine(host).sh(script)).stdout.trim()
+const kubectl = (words: string) => sh('cp-1', `kubectl --kubeconfig /etc/kubernetes/admin.conf --server https://10.99.0.10:6443 ${words}`)
+
+/** Returns the events of an `apply` whose link breaks at the first matching one. */
+const applyUntil = async (file: string, how: 'silent' | 'reset', matches: (event: Event) => boolean) => {
+  let isCut = false
+  const onEvent = (event: Event) => {
+    if (isCut || !matches(event)) return
+    isCut = true
+    link.cut(how)
+  }
+  const { exit, out, err, ms } = await operator.run(['apply', file, '-o', 'events'], { prefix: link.prefix, onEvent })
+  link.mend()
+  console.log(`${how}, ${Math.round(ms / 1000)} s\n${out.split('\n').slice(-4).join('\n')}${err}`)
+  expect({ isCut, exit }, out.slice(-3000) + err).toEqual({ isCut: true, exit: 1 })
+  return out
+}
+
+const expectCompleted = async (file: string) => {
+  await operator.ok(['apply', file], { prefix: link.prefix })
+  const { out } = await operator.ok(['apply', file, '-o', 'json'], { prefix: link.prefix })
+  expect(JSON.parse(out)).toMatchObject({ alreadyUp: true, changes: [] })
+}
+
+beforeAll(async () => {
+  const empty = join(operator.cwd, 'empty')
+  mkdirSync(empty)
+  const bare = { ...(await labImage()), layer: empty, containerd: empty, digest: 'nothing' }
+  await lab.prepare(undefined, { pulls: false })
+  await Promise.all(machines.map((host) => lab.boot(host.name, bare)))
+  link = await openLink(lab.fleet, '10.99.0.0/24')
+})
+
+afterAll(async () => {
+  link?.close()
+  await lab.fleet.close()
+  await clean()
+})
+
+it('falls silent during the upload, and the same command builds the cluster', async () => {
+  await applyUntil(fileWith(), 'silent', () => link.sent > 50e6)
+  for (const host of machines) expect(await sh(host.name, 'ls /usr/local/bin')).toBe('')
+  await expectCompleted(fileWith())
+})
+
+it('is reset while an API server restarts, the cluster serves meanwhile, and the same command completes the change', async () => {
+  await kubectl('create configmap kept --from-literal=a=b')
+  const file = fileWith({ controlPlane: { extraArgs: { apiServer: { 'event-ttl': '2h' } } } })
+  const changedOnes = async () =>
+    (await Promise.all(machines.map((host) => sh(host.name, 'pgrep -fc "^kube-apiserver.* --event-ttl=2h" || true')))).join('')
+  await applyUntil(file, 'reset', started('control-plane/start'))
+  expect(await changedOnes()).toMatch(/^0*1?0*$/)
+  expect(await kubectl('get configmap kept -o jsonpath={.data.a}')).toBe('b')
+
+  await expectCompleted(file)
+  expect(await changedOnes()).toBe('111')
+  expect(await kubectl('get configmap kept -o jsonpath={.data.a}')).toBe('b')
+})

@@ -1,0 +1,67 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect } from 'vitest'
+import { stringify } from 'yaml'
+import { runProcess } from '../../src/machine/process.js'
+import { quorate } from '../lab/quorate.js'
+import type { Kernel } from './kernel.js'
+import { hostTiming, startMachine, type VirtualMachine } from './machine.js'
+import { inNetwork, makeNetwork, removeNetwork } from './network.js'
+
+const address = '10.99.0.21'
+export const kubectl = 'kubectl --kubeconfig /etc/kubernetes/admin.conf'
+
+/** Starts one virtual machine for the tests of a group, and builds the bundle with an optional part. `fields` are those of its machine in the file. */
+export const singleHost = (kernel: Kernel, part: string, fields: object = {}) => {
+  const cwd = mkdtempSync(join(tmpdir(), 'quorate-vm-host-'))
+  const [file, state] = [join(cwd, 'cluster.yaml'), join(cwd, 'state')]
+  let machine: VirtualMachine
+
+  const run = async (more: object, verb: string, ...args: string[]) => {
+    const spec = {
+      endpoint: { address: '10.99.0.10' },
+      ssh: { user: 'root', identityFile: 'key', knownHostsFile: 'known_hosts' },
+      timing: hostTiming,
+      machines: [{ name: 'cp-1', address, roles: ['control-plane', 'etcd', 'balancer', 'worker'], ...fields }],
+      ...more,
+    }
+    writeFileSync(file, stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name: 'single' }, spec }))
+    const words = [verb, file, '--plain', ...(verb === 'apply' ? ['--source', 'modules'] : []), ...args]
+    const { exit, out, err } = await quorate(words, { state, cwd, prefix: inNetwork }).ended
+    console.log(`$ quorate ${verb} ${args.join(' ')}\n${out}${err}`)
+    return { exit, said: out + err }
+  }
+  const sh = async (script: string): Promise<string> => {
+    const { exit, output } = await machine.sh(script)
+    expect(exit, `${script}\n${output}`).toBe(0)
+    return output.trim()
+  }
+
+  // The network of the machine has no way to a Go proxy or to Debian, so the bundle is built outside of it.
+  beforeAll(async () => {
+    const build = ['bundle', 'build', '--with', part, '--source', 'modules', '--plain']
+    const { exit, out, err } = await quorate(build, { state, cwd, limitMs: 1_800_000 }).ended
+    expect(exit, out + err).toBe(0)
+  }, 1_800_000)
+  beforeAll(async () => {
+    makeNetwork('10.99.0.254/24', 1, kernel)
+    await runProcess(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', join(cwd, 'key')])
+    machine = await startMachine(kernel, { use: 'host', card: 1 })
+    const hostKey = await sh(`set -e
+hostnamectl set-hostname cp-1; echo '127.0.1.1 cp-1' >>/etc/hosts
+card=$(basename "$(dirname "$(grep -l '^52:54' /sys/class/net/*/address)")")
+systemctl disable --now systemd-resolved haproxy keepalived nginx docker.socket docker containerd 2>/dev/null
+rm /etc/resolv.conf; echo 'nameserver 10.99.0.254' >/etc/resolv.conf
+ip link set "$card" up; ip addr add ${address}/24 dev "$card"; ip route add default via 10.99.0.254
+install -d -m 700 /root/.ssh; echo '${readFileSync(join(cwd, 'key.pub'), 'utf8').trim()}' >/root/.ssh/authorized_keys
+cat /etc/ssh/ssh_host_ed25519_key.pub`)
+    writeFileSync(join(cwd, 'known_hosts'), `${address} ${hostKey}\n`)
+  }, 900_000)
+  afterAll(async () => {
+    await machine?.remove()
+    removeNetwork()
+    rmSync(cwd, { recursive: true, force: true })
+  })
+  return { run, sh }
+}
