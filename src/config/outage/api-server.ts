@@ -31,19 +31,22 @@ export const connectWaitMs = (connectMs: number, attempts: number): Span => {
   return span(0, attempts * onceMs + (attempts - 1) * Math.min(onceMs, 1000), 'a connection waits for the connect timeout of the proxy')
 }
 
+/** The default of --etcd-healthcheck-timeout. */
+const healthCheckMs = 2000
+
 /**
- * The API server runs, but its etcd does not respond. /readyz queries etcd at most once per half of its time limit and otherwise returns
- * the last result (k8s.io/apiserver, storagebackend/factory/etcd3.go). So each check of the proxy waits up to that limit before it fails.
+ * The API server runs, but its etcd does not respond. /readyz asks etcd twice in turn, for its checks `etcd` and `etcd-readiness`. Each asks at
+ * most once per half of its time limit, and otherwise returns the last result (k8s.io/apiserver, storagebackend/factory/etcd3.go).
  */
 export const withoutStoreMs = (timing: Timing): Span => {
   const { intervalMs, fastIntervalMs, timeoutMs, fall } = timing.backendCheck
   const { readyCheckMs } = timing.etcd
-  const noMs = Math.min(readyCheckMs, timeoutMs)
-  const betweenMs = (fall - 1) * fastIntervalMs
-  // Plus half a limit: one check may still get the last good result.
+  // One check can get the result of a query before the failure. So can the next one, while the query of another load balancer hangs.
+  const firstFailingMs = readyCheckMs / 2 + 2 * intervalMs
+  const failingMs = fall * Math.min(healthCheckMs + readyCheckMs, timeoutMs) + (fall - 1) * fastIntervalMs
   return span(
-    noMs,
-    intervalMs + readyCheckMs / 2 + fall * noMs + betweenMs,
+    Math.min(readyCheckMs, timeoutMs),
+    firstFailingMs + failingMs,
     `/readyz fails after ${readyCheckMs} ms without a response from etcd`,
   )
 }
