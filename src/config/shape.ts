@@ -51,9 +51,9 @@ const missing = (path: FieldPath, field: string): Finding => ({
   atKey: true,
 })
 
-/** The only field that has this name. */
+/** The only field that has this name. The subnets for IPv6 repeat the names of those that are usually meant. */
 const fieldNamed = (name: string): string | undefined => {
-  const rows = fieldTable().filter(({ path }) => isSameWord(path.replace(/.*\./, ''), name))
+  const rows = fieldTable().filter(({ path }) => !path.includes('.ipv6.') && isSameWord(path.replace(/.*\./, ''), name))
   return rows.length === 1 ? rows[0]?.path : undefined
 }
 

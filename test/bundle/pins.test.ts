@@ -106,7 +106,7 @@ describe.each(knownVersions)('the pins of Kubernetes %s', async (version) => {
     const [etcd, coredns] = { 'v1.36.3': ['3.6.8-0', 'v1.14.2'], 'v1.37.3': ['3.7.0-0', 'v1.14.6'] }[version] ?? []
     const tags = { etcd, coredns }
     for (const metallb of [false, true]) {
-      const now = select(pins, { optional: metallb ? ['metallb'] : [] })
+      const now = select(await readPins(version), { optional: metallb ? ['metallb'] : [] })
       const images = now.images.map((one) => ({ ...one, reference: one.reference.replace(/[^:]+$/, (tag) => tags[one.program] ?? tag) }))
       const expected = etcd && (await contentKey({ ...now, images }, pinsDir))
       expect(sameProgramsAs[await contentKey(now, pinsDir)], 'with other programs, delete the entry and this test').toBe(expected)

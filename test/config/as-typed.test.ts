@@ -86,7 +86,7 @@ describe('a cluster file as people type it', () => {
     ['a dash of a word processor', '- {', '\u2013 {', '12:3', 'typographic dash'],
     ['a fence', /^/, 'Use this:\n```yaml\n', '2:1', 'fence of Markdown'],
     ['CR alone', /\n/g, '\r', '1:33', 'ends with CR alone'],
-    ['an IPv6 address', 'address: 10.99.0.21, port', 'address: "fd00::10", port', '6:24', 'IPv6 is not supported'],
+    ['an IPv6 address', 'address: 10.99.0.21, port', 'address: "fd00::10", port', '6:24', 'an IPv6 address belongs in ipv6Address'],
     ['a flag with dashes', 'event-ttl', '--event-ttl', '10:20', 'a flag without leading dashes'],
   ])('names %s as the cause', (_, from, to, position, cause) => {
     const errors = loaded(from, to).problems.filter(({ severity }) => severity === 'error')

@@ -52,7 +52,9 @@ describe('editing the machines in a cluster file', () => {
   it.each(['init', ...examples])('adds a machine to %s and removes it again', (name) => {
     const file = join(folder, name)
     const before = name === 'init' ? initText({ name, controlPlanes: 3, workers: 2, balancers: 2, zones: 3 }) : readFileSync(file, 'utf8')
-    const after = addMachines(before, [{ name: 'added', address: '10.99.0.77', roles: ['worker'] }])
+    const after = addMachines(before, [
+      { name: 'added', address: '10.99.0.77', ...(name === 'dual-stack.yaml' ? { ipv6Address: 'fd00::77' } : {}), roles: ['worker'] },
+    ])
     expect(loadCluster(after, file).cluster?.machines.at(-1)).toMatchObject({ name: 'added', address: '10.99.0.77', roles: ['worker'] })
     expect(removeMachines(after, ['added'])).toBe(before)
   })

@@ -130,7 +130,7 @@ group('every field of the file', () => {
       fieldTable().find((row) => row.path === generic(path))?.default === 'required' || ['apiVersion', 'kind'].includes(shown(path))
     const result = spoilt((doc) => doc.deleteIn(path))
     if (shown(path) === 'spec.endpoint.address') expect(only(result).code).toBe('Q1706')
-    else if (/^spec\.(network\.ipv6|machines.*ipv6Address)$/.test(shown(path))) expect(only(result).code).toBe('Q1114')
+    else if (/^spec\.(network(\.ipv6)?|machines.*ipv6Address)$/.test(shown(path))) expect(only(result).code).toBe('Q1114')
     else if (required) expect(only(result)).toMatchObject({ code: 'Q1004', path: shown(path) })
     else expect(result.problems.filter((p) => p.severity === 'error')).toEqual([])
   })

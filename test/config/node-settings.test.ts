@@ -31,7 +31,7 @@ it.each([
   [{ kubelet: { config: { kubeReserved: { memory: '2GB' } } } }, 'Q1720 spec.kubelet.config.kubeReserved.memory'],
   [{ kubelet: { extraArgs: { 'node-labels': 'a=b' } } }, 'Q1721 spec.kubelet.extraArgs.node-labels'],
   ...['a --port=1', 'a"b', '$HOME', 'a\nb', 'ä'].map((v) => [{ kubelet: { extraArgs: { v } } }, 'Q1720 spec.kubelet.extraArgs.v']),
-  [{ kubeProxy: { config: { mode: 'ipvs' } } }, 'Q1721 spec.kubeProxy.config.mode'],
+  [{ kubeProxy: { config: { clusterCIDR: '10.1.0.0/16' } } }, 'Q1721 spec.kubeProxy.config.clusterCIDR'],
   [{ kubeProxy: { enabled: false, config: {} } }, 'Q1722 spec.kubeProxy.config'],
   [{ dns: { enabled: false, upstreams: ['10.0.0.1'] } }, 'Q1722 spec.dns.upstreams'],
   ...['ns.example', '127.0.0.53', '10.96.0.10', '10.0.0.1:70000', '10.0.0.1 {'].map((one) => [

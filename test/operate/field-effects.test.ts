@@ -93,6 +93,17 @@ const bases = {
       ],
     },
   },
+  dualStack: {
+    metadata: { name: 'demo' },
+    spec: {
+      endpoint: { address: '10.99.0.10' },
+      network: { ipv6: {} },
+      machines: machines('m', '10.99.0.1', ['control-plane', 'etcd', 'worker', 'balancer']).map((machine, i) => ({
+        ...machine,
+        ipv6Address: `fd00:1::${i + 1}`,
+      })),
+    },
+  },
   userEtcd: {
     metadata: { name: 'demo' },
     spec: {
@@ -166,6 +177,10 @@ const effects: Record<string, Effect> = {
   'spec.timing': { value: 'wide-area', text: 'advert_int 1' },
   'spec.network.podSubnet': { value: '10.80.0.0/16', text: '10.80.' },
   'spec.network.serviceSubnet': { value: '10.81.0.0/16', text: '10.81.0.10' },
+  'spec.network.ipv6.podSubnet': { value: 'fd00:80::/48', text: 'fd00:80:0:b::/64', base: 'dualStack' },
+  'spec.network.ipv6.serviceSubnet': { value: 'fd00:81::/112', text: '10.96.0.0/16,fd00:81::/112', base: 'dualStack' },
+  'spec.machines[].ipv6Address': { value: 'fd00:1::77', text: 'via fd00:1::77', base: 'dualStack' },
+  'spec.endpoint.ipv6Address': { value: 'fd00:1::10', text: 'bind [fd00:1::10]:6443', base: 'dualStack' },
   'spec.network.machineSubnet': {
     value: '10.99.0.0/22',
     text: '"podCIDR":"10.241.21.0/24"',

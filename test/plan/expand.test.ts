@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { addonStage } from '../../src/features/addons/plan.js'
 import { hardeningStage } from '../../src/features/hardening/plan.js'
+import { proxyModeStage } from '../../src/features/proxy-mode/plan.js'
 import { backupStage, takeoverStage } from '../../src/features/takeover/plan.js'
 import type { Cluster, MachineSpec, Role } from '../../src/model/cluster.js'
 import { registrationStage } from '../../src/operate/reconcile/deleted-nodes.js'
@@ -79,6 +80,7 @@ describe('expand', () => {
       imagesStage,
       backupStage,
       addonStage,
+      proxyModeStage,
       registrationStage,
       hardeningStage(stacked),
       leaveStage(stacked, []),
@@ -87,7 +89,7 @@ describe('expand', () => {
       followStages,
       removalStages,
     ]
-    const phases = [...trees, recoveryStages('cp-1', []), [takeoverStage({ machines: [], changesProxyMode: false, releasesPort: false })]]
+    const phases = [...trees, recoveryStages('cp-1', []), [takeoverStage({ machines: [], releasesPort: false })]]
       .flat()
       .flatMap((stage) => stage.phases)
     const defined = phases.map(({ id }) => id)

@@ -6,7 +6,7 @@ import { bootstrap } from '../plan/bootstrap.js'
 import { adopted } from './clusters.js'
 
 const names = adopted.machines.map(({ name }) => name)
-const nothing = { machines: [], changesProxyMode: false, releasesPort: false }
+const nothing = { machines: [], releasesPort: false }
 
 const before = (all: readonly Slot[], id: string, found = new Set<string>()): Set<string> => {
   for (const need of all.find((slot) => slot.id === id).needs) if (!found.has(need)) before(all, need, found.add(need))

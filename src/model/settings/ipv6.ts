@@ -18,7 +18,7 @@ export const machineIpv6Settings = {
 }
 
 export const endpointIpv6Settings = {
-  ipv6Address: text('A second virtual IP, for clients with IPv6. It moves with the first one. Needs spec.network.ipv6 and keepalived.', {
+  ipv6Address: text('A second virtual IP, for clients with IPv6. It moves with the first one. Needs spec.network.ipv6.', {
     format: 'ipv6',
   }).optional(),
 }
