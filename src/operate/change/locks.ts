@@ -3,6 +3,7 @@ import { processLockId } from '../../machine/process-lock.js'
 import { takeHostLock } from '../../run/host-lock.js'
 import { openJournal } from '../../run/journal.js'
 import { takeLock } from '../../run/lock.js'
+import { logIn } from '../access/log-in.js'
 import { type Target, targetOf } from '../access/place.js'
 import type { ChangeOptions, VerbOptions } from '../options.js'
 import { meetingHosts } from '../state/applied.js'
@@ -91,6 +92,9 @@ export const withHostCluster = ({ cluster, state }: Target): [Changed, ...Change
   return [{ cluster, state }, ...(host ? [{ cluster: host, state }] : [])]
 }
 
+/** A host may wait for its name server or directory. */
+const slowLoginMs = 30_000
+
 /** Holds both locks for the whole command, so no other operator can change the cluster between two of its parts. */
 export const withLocks = <Result, Options extends ChangeOptions>(
   { verb, intent, outcomeOf }: Command<Result, Options>,
@@ -100,6 +104,18 @@ export const withLocks = <Result, Options extends ChangeOptions>(
 ): Promise<Result> => {
   const isDrill = intent.kind === 'drill'
   const closing = (locked: Options & HostsLocked): Promise<Result> => work(locked).finally(() => target.fleet.close())
-  const locked = (): Promise<Result> => onHosts(verb, target, options, closing, { mustUndo: isDrill })
+  const locked = async (): Promise<Result> => {
+    // A login takes about eight round trips, so those for the work run while the lock is taken.
+    const over = new AbortController()
+    const logins = logIn(target, AbortSignal.any([options.signal, over.signal]), slowLoginMs)
+    try {
+      return await onHosts(verb, target, options, closing, { mustUndo: isDrill })
+    } finally {
+      over.abort(new Error('the command has ended'))
+      await logins
+      // The work has not run if the lock was refused.
+      await target.fleet.close()
+    }
+  }
   return changing(verb, isDrill ? withHostCluster(target) : [target], options, locked, outcomeOf)
 }

@@ -1,12 +1,12 @@
 import { confirmCluster } from '../../check/run-checks.js'
 import type { HostsNow } from '../../faults/on-hosts.js'
 import { dnsNodes } from '../../probes/samplers/roles.js'
+import { logIn } from '../access/log-in.js'
 import { type Target, targetOf } from '../access/place.js'
 import { withSession } from '../access/target.js'
 import { observing } from '../change/claims-work.js'
 import type { VerbOptions } from '../options.js'
 import { rediscover } from './observe.js'
-import { logIn } from './status.js'
 
 /** A survey would take a machine or a program that is down for one that does not exist. */
 const presenceClaims = ['machines/reachable', 'etcd/members', 'control-plane/ready', 'balancer/running', 'virtual-ip', 'nodes/ready']
@@ -18,7 +18,7 @@ const presenceClaims = ['machines/reachable', 'etcd/members', 'control-plane/rea
 export const surveyForDrill = async (target: Target, options: VerbOptions): Promise<{ target: Target; now: HostsNow }> => {
   if (!target.cluster.observed) return { target, now: {} }
   const now = await withSession(targetOf(target.cluster, 'hosts'), options, async (session) => {
-    await logIn(session)
+    await logIn(session, session.ctx.signal)
     const results = await confirmCluster({ ...(await observing(session)), only: presenceClaims })
     const dns = session.connections ? await dnsNodes(session.connections.anyServer).catch(() => []) : []
     return { failing: results.filter(({ verdict }) => verdict !== 'True'), dns }

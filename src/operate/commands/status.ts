@@ -4,25 +4,16 @@ import { confirmCluster, examineCluster } from '../../check/run-checks.js'
 import type { Machine } from '../../machine/machine.js'
 import type { CheckResult, NotApplicable } from '../../model/check.js'
 import type { Cluster } from '../../model/cluster.js'
-import { withLogins } from '../../model/condition.js'
 import type { Observed } from '../../model/observed.js'
 import { setAsideOn } from '../../observe/set-aside.js'
-import type { Session } from '../access/session.js'
+import { logIn } from '../access/log-in.js'
 import { withReader } from '../access/target.js'
 import { observing } from '../change/claims-work.js'
 import type { VerbOptions } from '../options.js'
 import { checkRestore } from '../reconcile/unfinished-restore.js'
 import type { SetAsideList } from './set-aside.js'
 
-const loginMs = 8000
 const setAsideMs = 3000
-
-/** Logs in to all hosts. This can take seconds, for example through a jump host, and must not count as a late response of a machine. */
-export const logIn = async ({ cluster, fleet, ctx: { signal } }: Session): Promise<void> => {
-  if (fleet.isLab) return
-  const options = { timeoutMs: loginMs, ...(signal ? { signal } : {}) }
-  await Promise.allSettled(withLogins(cluster).machines.map(({ name }) => fleet.machine(name).exec(['true'], options)))
-}
 
 /** Asks only the machines that have just responded, and briefly, because status is most needed when machines or disks fail. */
 export const lookForSetAside = async (
@@ -60,7 +51,7 @@ export const status = (
   setAside?: Omit<SetAsideList, 'cluster'>
 }> =>
   withReader(file, options, async (session) => {
-    await logIn(session)
+    await logIn(session, options.signal)
     const { observed, results } = await examineCluster(await observing(session))
     const { cluster } = session
     const seen = { cluster, observed, checks: [...(await checkRestore(session.state)), ...results] }
@@ -73,7 +64,7 @@ export const status = (
 /** Evaluates every claim about the cluster. Claims that do not hold are checked again before they are reported. */
 export const check = (file: string | undefined, options: VerbOptions): Promise<(CheckResult | NotApplicable)[]> =>
   withReader(file, options, async (session) => {
-    await logIn(session)
+    await logIn(session, options.signal)
     const { cluster, state } = session
     const results = await confirmCluster(await observing(session))
     return cluster.observed ? [...withAdvice(results), ...notApplicableTo(cluster)] : [...(await checkRestore(state)), ...results]

@@ -5,9 +5,10 @@ import { Slots } from '../../machine/slots.js'
 import { errorText } from '../../model/error-text.js'
 import { contextOf, emptyObserved } from '../../observe/cluster-facts.js'
 import { lookAt, type Part, type Sight } from '../../observe/parts.js'
+import { logIn } from '../access/log-in.js'
 import { currentAccess, type Session } from '../access/session.js'
 import { observing } from '../change/claims-work.js'
-import { logIn, lookForSetAside } from '../commands/status.js'
+import { lookForSetAside } from '../commands/status.js'
 import { checkRestore } from '../reconcile/unfinished-restore.js'
 import { drillsOf } from '../state/state.js'
 import { watchedParts } from './checks.js'
@@ -49,7 +50,7 @@ export const partJobs = async ({ session, knowledge, signal, isDoubted, learned 
   const quick = contextOf({ ...(await observing(session)), signal }, connections)
   // A first look also opens connections. One late response would leave a rare check wrong for long.
   const patient = { ...quick, deadlineMs: quick.deadlineMs + 3000 }
-  const loggedIn = logIn(session)
+  const loggedIn = logIn(session, session.ctx.signal)
   const rare = new Slots(rareAtOnce)
   const look = async (part: WatchedPart, isFirst: boolean): Promise<Sight> => {
     // After a failure, the state of the machines must not wait behind other looks.
