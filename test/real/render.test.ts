@@ -52,6 +52,16 @@ const asStarted = (unit: string, setting = 'ExecStart'): string => {
   return `(set -a; for file in ${valuesOf('EnvironmentFile')}; do . $file; done; exec env ${valuesOf('Environment')} ${valuesOf(setting)})`
 }
 
+const dualStack = (): Cluster => {
+  const cluster = colocated()
+  return {
+    ...cluster,
+    endpoint: { ...cluster.endpoint, ipv6Address: 'fd00:1::10' },
+    network: { ...cluster.network, ipv6: {} },
+    machines: cluster.machines.map((machine, i) => ({ ...machine, ipv6Address: `fd00:1::${i + 1}` })),
+  }
+}
+
 let dir: string
 let certificates: Record<string, string>
 beforeAll(async () => {
@@ -80,6 +90,9 @@ describe('haproxy', () => {
       expect(output).not.toMatch(/WARNING/)
     })
   }
+  withProgram('/usr/sbin/haproxy')('accepts a second virtual IP', async () => {
+    expect(await check(renderHaproxy(dualStack(), named(dualStack(), 'm-1'), fast))).not.toMatch(/WARNING/)
+  })
   withProgram('/usr/sbin/haproxy')('accepts the file of a node', async () => {
     expect(await check(renderNodeLocal(stacked(), named(stacked(), 'w-1'), fast))).not.toMatch(/WARNING/)
   })
@@ -116,6 +129,12 @@ describe('keepalived', () => {
     const config = renderKeepalived(colocated(), named(colocated(), 'm-2'), fast, 'host0')
     expect((await check(config, '10.99.0.22')).exit).toBe(0)
   })
+  withProgram('/usr/sbin/keepalived')('accepts a second virtual IP', async () => {
+    expect(await check(renderKeepalived(dualStack(), named(dualStack(), 'm-2'), fast, 'host0'), '10.99.0.22')).toMatchObject({
+      exit: 0,
+      output: '',
+    })
+  })
   withProgram('/usr/sbin/keepalived')('rejects a reference to a missing check, which proves that the check works', async () => {
     const config = renderKeepalived(stacked(), named(stacked(), 'lb-1'), fast, 'host0').replace('vrrp_script proxy', 'vrrp_script other')
     expect((await check(config)).exit).not.toBe(0)
@@ -143,6 +162,7 @@ describe('kubeadm', () => {
     ['a control plane with etcd', stacked(), 'cp-1', true],
     ['a control plane beside its balancer', colocated(), 'm-1', false],
     ['a control plane with etcd elsewhere', externalEtcd(), 'cp-1', false],
+    ['a control plane with dual stack', dualStack(), 'm-1', false],
   ]
   for (const [what, cluster, name, lab] of shapes) {
     withBinary('kubeadm')(`accepts the file of ${what}`, async () => {
