@@ -39,6 +39,9 @@ to_image() {
   etcd_up
 }
 
+# A container that was just starting keeps the image mounted for itself. Its member would go on there, and lose all that follows the copy.
+image_is_free() { ends_etcd && [ -z "$(losetup --associated "$image")" ]; }
+
 from_image() {
   rm -f "$image.new"
   on_image || [ -e "$image" ] || return 0
@@ -48,7 +51,11 @@ from_image() {
   if [ -e "$image" ]; then
     make_loop_devices
     mkdir -p "$mounted"
-    grep -q " $mounted " /proc/mounts || mount -o loop "$image" "$mounted" || return 1
+    if ! grep -q " $mounted " /proc/mounts; then
+      # Another container that has all mounts of the machine can keep it for good, which does no harm.
+      wait_for 100 image_is_free || no_etcd || return 1
+      mount -o loop "$image" "$mounted" || return 1
+    fi
     # If the data was never moved, nothing is copied back.
     if [ ! -e "$data_dir/member/snap/db" ] && [ -e "$mounted/member/snap/db" ]; then
       rm -rf "$data_dir/member.new"

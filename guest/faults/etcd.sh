@@ -19,6 +19,11 @@ ctl() {
 
 # The ports stay open for a moment after a process was killed.
 no_etcd() { [ -z "$(pids etcd)" ] && ! ss -Hltn 'sport = :2380' | grep -q .; }
+# shellcheck disable=SC2046 # A list of processes.
+kill_etcd() { kill -KILL $(pids etcd) 2>/dev/null; }
+ends_etcd() { kill_etcd; no_etcd; }
+no_runtime() { ! grep -qsE '^(runc|crun)' /proc/[0-9]*/comm; }
+no_container_starts() { no_runtime && sleep 0.2 && no_runtime; }
 etcd_ready() { [ "$(curl -s -m 1 -o /dev/null -w '%{http_code}' http://127.0.0.1:2381/readyz)" = 200 ]; }
 
 # etcd_down: ends etcd and prevents its restart. kubelet creates the mirror of a static pod through the API server on this machine when the
@@ -33,9 +38,10 @@ etcd_down() {
     : > etcd-down
     systemctl stop --no-block etcd.service 2>/dev/null
   fi
-  # shellcheck disable=SC2046 # A list of processes.
-  kill -KILL $(pids etcd) 2>/dev/null
-  wait_for 150 no_etcd
+  kill_etcd
+  # containerd completes a start that kubelet asked for before it was frozen.
+  [ ! -e $manifest ] || wait_for 15 no_container_starts
+  wait_for 150 ends_etcd
 }
 
 etcd_up() {
