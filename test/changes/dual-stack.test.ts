@@ -37,7 +37,7 @@ it('check notices a failure of IPv6 alone', async () => {
   await lab.ssh(file, 'w-2', `echo '${rule}' | nft -f -`)
   const { exit, out } = await lab.run(['check', file])
   await lab.ssh(file, 'w-2', 'nft delete table ip6 owner')
-  expect([exit, out]).toEqual([1, expect.stringMatching(/w-2 \(fd00:10:244:20::/)])
+  expect([exit, out]).toEqual([4, expect.stringMatching(/w-2 \(fd00:10:244:20::/)])
 })
 
 it('routes and forwarding return after another program has removed them', async () => {
