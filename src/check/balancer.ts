@@ -1,7 +1,9 @@
+import { groupBy } from '../base/group-by.js'
 import { apiServerCount, type Cluster, type MachineSpec } from '../model/cluster.js'
 import type { BalancerFacts, Observed } from '../model/observed.js'
 import { proxyIn } from '../model/proxy.js'
 import { apiEndpoints, proxyPlace } from '../render/endpoint.js'
+import { nginxNeedsNonlocalBind } from '../render/nginx.js'
 import { broken, type Claim, defineClaim, type Finding, fine, judgeAll, listed, notSeen, wrong } from './claim.js'
 import { withBackendStates, withBalancerLogins, withOwnConfiguration } from './requirements.js'
 
@@ -73,6 +75,17 @@ const backends = defineClaim({
   },
 })
 
+/** Beside an API server, nginx listens only on the virtual IP, so its file differs from that of other balancers. */
+const listensAlone = (cluster: Cluster, name: string): boolean =>
+  cluster.machines.some((machine) => machine.name === name && nginxNeedsNonlocalBind(cluster, machine))
+
+/** The machines by the digest of their configuration. */
+const bySum = (balancers: readonly BalancerFacts[]): Map<string, string[]> => {
+  const sums = new Map<string, string[]>()
+  for (const { configSum, machine } of balancers) if (configSum) sums.set(configSum, [...(sums.get(configSum) ?? []), machine])
+  return sums
+}
+
 const sameConfig = defineClaim({
   id: 'balancer/same-config',
   claim: 'all balancers have the same proxy configuration',
@@ -86,9 +99,9 @@ const sameConfig = defineClaim({
     const findings = perProxy(cluster, observed, (one) =>
       one.configSum ? fine(one.machine) : notSeen(one.machine, 'its configuration was not read'),
     )
-    const sums = new Map<string, string[]>()
-    for (const one of observed.balancers) if (one.configSum) sums.set(one.configSum, [...(sums.get(one.configSum) ?? []), one.machine])
-    if (sums.size > 1) {
+    const groups = [...groupBy(observed.balancers, ({ machine }) => listensAlone(cluster, machine)).values()].map(bySum)
+    const sums = groups.find(({ size }) => size > 1)
+    if (sums) {
       const sorted = [...sums].sort((a, b) => a[1].length - b[1].length)
       const odd = sorted[0]?.[1][0]
       return broken(
@@ -97,7 +110,11 @@ const sameConfig = defineClaim({
         odd ? { machine: odd } : {},
       )
     }
-    return judgeAll(findings, 'balancer-configurations-differ', () => `sha256 ${[...sums.keys()][0]?.slice(0, 12)}`)
+    return judgeAll(
+      findings,
+      'balancer-configurations-differ',
+      () => `sha256 ${groups.flatMap((same) => [...same.keys()].map((sum) => sum.slice(0, 12))).join(' and ')}`,
+    )
   },
 })
 
