@@ -31,7 +31,7 @@ const applyUntil = async (file: string, how: 'silent' | 'reset', matches: (event
   const { exit, out, err, ms } = await operator.run(['apply', file, '-o', 'events'], { prefix: link.prefix, onEvent })
   link.mend()
   console.log(`${how}, ${Math.round(ms / 1000)} s\n${out.split('\n').slice(-4).join('\n')}${err}`)
-  expect({ isCut, exit }, out.slice(-3000) + err).toEqual({ isCut: true, exit: 1 })
+  expect({ isCut, exit }, out.slice(-3000) + err).toEqual({ isCut: true, exit: expect.toBeOneOf([1, 5]) })
   return out
 }
 

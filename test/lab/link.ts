@@ -50,7 +50,7 @@ export const openLink = async (fleet: Pick<Fleet, 'dial'>, subnet: string): Prom
         from.resume()
       })
     })
-    from.once('close', () => later(() => to.end()))
+    from.once('close', () => later(() => to.end())).resume()
   }
   const accept = async (client: Socket): Promise<void> => {
     keep(client.setNoDelay())
