@@ -37,7 +37,7 @@ it('behind a firewall, Services work, and one without pods rejects connections',
 })
 
 it('a reboot waits for the rules', async () => {
-  await lab.ok(['machine', 'reboot', 'w-2', '--file', file])
+  await lab.ok(['machine', 'reboot', 'w-2', file])
   await lab.ok(['check', file])
 })
 
