@@ -20,19 +20,18 @@ let link: Link
 const sh = async (host: string, script: string) => (await lab.fleet.machine(host).sh(script)).stdout.trim()
 const kubectl = (words: string) => sh('cp-1', `kubectl --kubeconfig /etc/kubernetes/admin.conf --server https://10.99.0.10:6443 ${words}`)
 
-/** Returns the events of an `apply` whose link breaks at the first matching one. */
-const applyUntil = async (file: string, how: 'silent' | 'reset', matches: (event: Event) => boolean) => {
+/** Returns the errors of an `apply` whose link breaks `afterMs` after the first matching one. */
+const applyUntil = async (file: string, how: 'silent' | 'reset', matches: (event: Event) => boolean, afterMs = 0) => {
   let isCut = false
   const onEvent = (event: Event) => {
     if (isCut || !matches(event)) return
     isCut = true
-    link.cut(how)
+    setTimeout(() => link.cut(how), afterMs)
   }
-  const { exit, out, err, ms } = await operator.run(['apply', file, '-o', 'events'], { prefix: link.prefix, onEvent })
+  const { exit, out, err } = await operator.run(['apply', file, '-o', 'events'], { prefix: link.prefix, onEvent })
   link.mend()
-  console.log(`${how}, ${Math.round(ms / 1000)} s\n${out.split('\n').slice(-4).join('\n')}${err}`)
   expect({ isCut, exit }, out.slice(-3000) + err).toEqual({ isCut: true, exit: expect.toBeOneOf([1, 5]) })
-  return out
+  return err
 }
 
 const expectCompleted = async (file: string) => {
@@ -57,7 +56,7 @@ afterAll(async () => {
 })
 
 it('falls silent during the upload, and the same command builds the cluster', async () => {
-  await applyUntil(fileWith(), 'silent', () => link.sent > 50e6)
+  expect(await applyUntil(fileWith(), 'silent', () => link.sent > 50e6)).toMatch(/was lost during "upload.*same command again/s)
   for (const host of machines) expect(await sh(host.name, 'ls /usr/local/bin')).toBe('')
   await expectCompleted(fileWith())
 })
@@ -67,7 +66,7 @@ it('is reset while an API server restarts, the cluster serves meanwhile, and the
   const file = fileWith({ controlPlane: { extraArgs: { apiServer: { 'event-ttl': '2h' } } } })
   const changedOnes = async () =>
     (await Promise.all(machines.map((host) => sh(host.name, 'pgrep -fc "^kube-apiserver.* --event-ttl=2h" || true')))).join('')
-  await applyUntil(file, 'reset', started('control-plane/start'))
+  expect(await applyUntil(file, 'reset', started('control-plane/start'), 4000)).toContain('not changed; previous configuration')
   expect(await changedOnes()).toMatch(/^0*1?0*$/)
   expect(await kubectl('get configmap kept -o jsonpath={.data.a}')).toBe('b')
 

@@ -22,9 +22,9 @@ export const bundleBuild = defineCommand({
     {
       flags: '--with <add-on>',
       about:
-        'Include an add-on or another etcd: metallb, metrics-server, local-path, network-policies, etcd-3.5, etcd-3.7. Can be repeated',
+        'Include an add-on, another etcd, or the programs for other modes of kube-proxy: metallb, metrics-server, local-path, network-policies, etcd-3.5, etcd-3.7, iptables. Can be repeated',
       kind: 'list',
-      choices: ['metallb', 'metrics-server', 'local-path', 'network-policies', 'etcd-3.5', 'etcd-3.7'],
+      choices: ['metallb', 'metrics-server', 'local-path', 'network-policies', 'etcd-3.5', 'etcd-3.7', 'iptables'],
     },
     outputFlag(['text', 'json', 'yaml', 'events'], 'The result'),
   ],
