@@ -52,6 +52,16 @@ const asStarted = (unit: string, setting = 'ExecStart'): string => {
   return `(set -a; for file in ${valuesOf('EnvironmentFile')}; do . $file; done; exec env ${valuesOf('Environment')} ${valuesOf(setting)})`
 }
 
+const dualStack = (): Cluster => {
+  const cluster = colocated()
+  return {
+    ...cluster,
+    endpoint: { ...cluster.endpoint, ipv6Address: 'fd00:1::10' },
+    network: { ...cluster.network, ipv6: {} },
+    machines: cluster.machines.map((machine, i) => ({ ...machine, ipv6Address: `fd00:1::${i + 1}` })),
+  }
+}
+
 let dir: string
 let certificates: Record<string, string>
 beforeAll(async () => {
@@ -80,6 +90,9 @@ describe('haproxy', () => {
       expect(output).not.toMatch(/WARNING/)
     })
   }
+  withProgram('/usr/sbin/haproxy')('accepts a second virtual IP', async () => {
+    expect(await check(renderHaproxy(dualStack(), named(dualStack(), 'm-1'), fast))).not.toMatch(/WARNING/)
+  })
   withProgram('/usr/sbin/haproxy')('accepts the file of a node', async () => {
     expect(await check(renderNodeLocal(stacked(), named(stacked(), 'w-1'), fast))).not.toMatch(/WARNING/)
   })
@@ -116,6 +129,12 @@ describe('keepalived', () => {
     const config = renderKeepalived(colocated(), named(colocated(), 'm-2'), fast, 'host0')
     expect((await check(config, '10.99.0.22')).exit).toBe(0)
   })
+  withProgram('/usr/sbin/keepalived')('accepts a second virtual IP', async () => {
+    expect(await check(renderKeepalived(dualStack(), named(dualStack(), 'm-2'), fast, 'host0'), '10.99.0.22')).toMatchObject({
+      exit: 0,
+      output: '',
+    })
+  })
   withProgram('/usr/sbin/keepalived')('rejects a reference to a missing check, which proves that the check works', async () => {
     const config = renderKeepalived(stacked(), named(stacked(), 'lb-1'), fast, 'host0').replace('vrrp_script proxy', 'vrrp_script other')
     expect((await check(config)).exit).not.toBe(0)
@@ -143,6 +162,7 @@ describe('kubeadm', () => {
     ['a control plane with etcd', stacked(), 'cp-1', true],
     ['a control plane beside its balancer', colocated(), 'm-1', false],
     ['a control plane with etcd elsewhere', externalEtcd(), 'cp-1', false],
+    ['a control plane with dual stack', dualStack(), 'm-1', false],
   ]
   for (const [what, cluster, name, lab] of shapes) {
     withBinary('kubeadm')(`accepts the file of ${what}`, async () => {
@@ -458,6 +478,27 @@ $firewall close; show | diff /tmp/before - && echo restored`
       const { output } = await runInside(root, filesOf(stacked(), 'cp-1'), ['/bin/sh', '-c', script], { address: '10.99.0.21' })
       expect([owner, output]).toEqual([owner, 'closed\nrestored\n'])
     }
+  })
+
+  withProgram('/usr/sbin/xtables-nft-multi')('gets rules for each family with dual stack, behind those of kube-proxy', async () => {
+    const script = `mkdir -p /run/lock; show() { nft -s list ruleset 2>/dev/null; }
+ip6tables -P FORWARD DROP; ip6tables -N KUBE-FORWARD; ip6tables -A FORWARD -j KUBE-FORWARD
+nft 'table inet own { chain input { ${base('input')} }; }'; show >/tmp/before
+set -a; . /etc/quorate/network; PODS6=fd00:1::/48 MACHINES6=fd00:2::1,fd00:2::2 IPVS_SERVICES=10.96.0.0/16,fd00:3::/112
+firewall=/usr/local/libexec/quorate/firewall; $firewall open && $firewall check
+ip6tables -S FORWARD | sed -n 's/ -m comment.*//; /^-A/p'; nft list table inet own | grep -o 'ip6* daddr [^ ]*\\|ip6 saddr.* tcp' | sort
+env -i PATH="$PATH" $firewall close; show | diff /tmp/before - && echo restored`
+    const { output } = await runInside(root, filesOf(stacked(), 'cp-1'), ['/bin/sh', '-c', script], { address: '10.99.0.21' })
+    expect(output.trim().split('\n')).toEqual([
+      ...['-j KUBE-FORWARD', '-d fd00:1::/48', '-s fd00:1::/48'].map((rule) => `-A FORWARD ${rule}`),
+      ...[
+        'ip daddr 10.96.0.0/16',
+        'ip6 daddr fd00:3::/112',
+        'ip6 saddr fd00:1::/48 tcp',
+        'ip6 saddr { fd00:2::1, fd00:2::2 } tcp',
+        'restored',
+      ],
+    ])
   })
 
   withProgram('/usr/sbin/xtables-nft-multi')('accepts no packet of a pod before the network plugin has applied its policies', async () => {
