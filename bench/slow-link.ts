@@ -1,5 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { stringify } from 'yaml'
 import { openLab } from '../src/lab/lab.js'
 import { inNamespace } from '../src/lab/network.js'
@@ -13,6 +14,8 @@ import { countFrom } from './support/settings.js'
 // How many round trips longer the commands take that change nothing, with 100 ms between the operator and the hosts.
 //   scripts/bench slow-link --hosts=7   only with this number of hosts
 const roundTripMs = 100
+/** New machines are busy for a while. */
+const settleMs = 20_000
 const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
 const sizes = (/--hosts=([\d,]+)/.exec(process.argv.join(' '))?.[1] ?? '7,20').split(',').map(Number)
 const [name, subnet] = ['bench-link', '10.99.0.0/24']
@@ -43,6 +46,7 @@ try {
     const spec = { endpoint: { address: '10.99.0.10' }, timing: 'standard', ssh, machines }
     writeFileSync(file, stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name }, spec }))
     await msOf('apply', inNamespace(lab.paths))
+    await sleep(settleMs)
 
     for (let round = 0; round < rounds; round++)
       for (const verb of ['status', 'plan', 'apply']) {

@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { packageFile } from '../../src/package.js'
 
-export const janitorProgram = fileURLToPath(new URL('./janitor.mjs', import.meta.url))
+export const janitorProgram = packageFile('test/lab/janitor.mjs')
 const record = 'janitor.json'
 
 export const recordJanitor = (root: string, pid: number | undefined, labs: string[]): void =>
