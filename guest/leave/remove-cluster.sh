@@ -142,6 +142,9 @@ if ! systemctl is-active --quiet kubelet.service; then
     [ -n "$busy" ] || break
     sleep 1
   done
+  # A network namespace can outlast its name, with its interface here.
+  pods=$(sed -n 's/^POD_SUBNET=//p' /etc/quorate/network 2>/dev/null)
+  [ -z "$pods" ] || ip -4 route show root "$pods" | awk '$2 == "dev" && $3 ~ /^veth/ { print $3 }' | xargs -rn 1 ip link delete 2>/dev/null
   # Of flannel, and of pods that an earlier version of quorate started.
   ip link delete cni0 2>/dev/null
   # It has the addresses of all Services if kube-proxy used the mode ipvs.
