@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { confirmCluster } from '../../check/run-checks.js'
 import { askApiServer } from '../../drain/access.js'
 import type { Node } from '../../drain/cordon.js'
@@ -74,6 +75,14 @@ export const observeBaseline = async (identified: Identified, session: () => Pro
 }
 
 export const failuresOf = ({ checks }: Pick<Baseline, 'checks'>): CheckResult[] => checks.filter(({ verdict }) => verdict !== 'True')
+
+/** Whether all checks have just passed for exactly this cluster, with all of its machines. */
+export const hasPassed = (baseline: Baseline, cluster: Cluster): boolean =>
+  baseline.checks.length > 0 &&
+  failuresOf(baseline).length === 0 &&
+  baseline.absent.length === 0 &&
+  !isUnfinished(baseline.takeover) &&
+  isDeepStrictEqual(baseline.files, [cluster])
 
 /** Machines that do not respond, or that one of these claims blames. Default: any claim. */
 export const impairedOf = (baseline: Baseline, claims?: readonly string[]): string[] => [

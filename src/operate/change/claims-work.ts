@@ -50,7 +50,7 @@ export interface ClaimsWorkOptions {
   hold: (results: CheckResult[]) => void
   /** Ids of the claims. Default: all that must hold. */
   only?: readonly string[]
-  /** Results from a moment ago. If one is a failure, `observe` reports them instead of waiting for the same timeouts again. */
+  /** Results from a moment ago, which `observe` reports instead of checking again. */
   before?: readonly CheckResult[]
 }
 
@@ -59,7 +59,7 @@ export const claimsWork = (session: Session, { changed, hold, only, before = [] 
   observe: async () => {
     if (changed()) return { state: 'todo', reason: 'something changed' }
     if (!session.connections) return { state: 'todo', reason: 'nothing is built yet' }
-    const results = before.some(({ verdict }) => verdict !== 'True')
+    const results = before.length > 0
       ? [...before]
       : await confirmCluster({ ...(await judging(session, session.cluster)), withAdvice: false, ...(only ? { only } : {}) })
     hold(results)

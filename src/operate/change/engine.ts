@@ -26,6 +26,8 @@ export interface Tree extends Circumstances {
   isRunning?: (machine: string) => Promise<boolean>
   /** Steps whose failure does not stop the command. It is in the outcome instead. */
   mayFail?: readonly string[]
+  /** Its plan has just found nothing to do, so the steps are reported as done without another look. */
+  isSettled?: boolean
 }
 
 interface Prepared {
@@ -64,6 +66,7 @@ const prepare = async (session: Session, tree: Tree): Promise<Prepared> => {
   const slots = expand(cluster, tree.stages, tree)
   const steps = bind(session, tree, slots)
   const atOnce = { stages: tree.stages, slots, steps, batches: [] }
+  if (tree.isSettled) return { ...atOnce, steps: steps.map((step) => ({ ...step, observe: async () => ({ state: 'done' }) })) }
   if (!(await ctx.inService())) return atOnce
   const rolling = new Set(slots.filter((slot) => slot.rollout).map((slot) => slot.id))
   const unseen = new Set<string>()

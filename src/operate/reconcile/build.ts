@@ -73,6 +73,8 @@ export const planCluster = async (
 
 interface Accepted {
   plan?: Pick<Plan, 'steps'> | undefined
+  /** The checks that have just passed, if the plan has no work. Then only the records are written. */
+  settled?: readonly CheckResult[] | undefined
   /** Of the programs of Kubernetes, if their version is not pinned. The cluster accepts no others later. */
   kubernetesDigest?: string | undefined
 }
@@ -84,9 +86,9 @@ export const buildCluster = async (
   changed: () => boolean,
   options: BuildOptions & Accepted = {},
 ): Promise<Built> => {
-  const { absent = [], restore, goal, kubernetesDigest, onAccepted, addons } = options
+  const { absent = [], restore, goal, kubernetesDigest, onAccepted, addons, settled } = options
   const session = await withAdopted(opened)
-  let checks: CheckResult[] = []
+  let checks = [...(settled ?? [])]
   const hold = (results: CheckResult[]): void => {
     checks = results
   }
@@ -94,12 +96,12 @@ export const buildCluster = async (
   const tree = await applyTree(session, labPart, { changed, hold }, options)
   await onAccepted?.()
   // Certificates are created while the machines boot, because the processor is idle then.
-  for (const { name } of withoutMachines(session.cluster, session.excused?.workers ?? []).machines)
+  for (const { name } of settled ? [] : withoutMachines(session.cluster, session.excused?.workers ?? []).machines)
     session.ctx.desired(name).catch(() => undefined)
   const recorded = { ...session, kubernetesDigest, ...(goal ? { goal } : {}) }
   if (addons === 'none') await expectAddons(session)
   await recordIntended(recorded)
-  const outcome = await runTree(session, tree, options.plan)
+  const outcome = await runTree(session, { ...tree, isSettled: settled !== undefined }, options.plan)
   if (absent.length > 0) checks = await confirmCluster(await observing(session))
   await noteAddons(session, outcome)
   await recordApplied(recorded)

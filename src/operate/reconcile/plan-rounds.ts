@@ -4,6 +4,7 @@ import { authoritiesExist } from '../../pki/authorities.js'
 import { asConditional } from '../../plan/consequences.js'
 import type { Session } from '../access/session.js'
 import { withSession } from '../access/target.js'
+import { failuresOf, hasPassed } from '../change/baseline.js'
 import type { Context } from '../change/context.js'
 import { planTree } from '../change/engine.js'
 import { failingFast } from '../change/fail-fast.js'
@@ -70,9 +71,12 @@ const planRound = async (
     renewsInMemory: true,
   }
 
+  // Failed checks would only wait for the same timeouts again.
+  const before = failuresOf(baseline).length > 0 || hasPassed(baseline, cluster) ? baseline.checks : []
+
   const planPhases = async (session: Session, prepared: readonly PlannedStep[]): Promise<Plan> => {
     const observe = (): Promise<Plan> =>
-      planCluster(session, own.lab, round, { running: earlier?.cluster, before: baseline.checks, prepared })
+      planCluster(session, own.lab, round, { running: earlier?.cluster, before, prepared })
     if (!earlier) return observe()
     if (getsKeys && isDeepStrictEqual(cluster, earlier.cluster)) return withOtherKeys(earlier.phases, getsKeys)
     const changed = await assume(session, earlier.files)

@@ -3,12 +3,14 @@ import type { CheckResult } from '../../model/check.js'
 import { type Cluster, controlPlanes, type MachineSpec, sameMachine, withoutMachines } from '../../model/cluster.js'
 import type { ClientFigures } from '../../model/event.js'
 import type { Plan } from '../../model/plan.js'
+import { mayRun } from '../../plan/consequences.js'
 import type { Interval } from '../../probes/samples.js'
 import type { StepResult } from '../../run/runner.js'
 import { uploadBundle } from '../../steps/removed-parts.js'
 import type { Target } from '../access/place.js'
 import { openSession, type Session } from '../access/session.js'
 import { withSession } from '../access/target.js'
+import { hasPassed } from '../change/baseline.js'
 import type { Context } from '../change/context.js'
 import { runTree } from '../change/engine.js'
 import { whileMeasuringIfServing } from '../change/measured-change.js'
@@ -123,11 +125,13 @@ export const runRound = async (
       uploadToHost: async (node) => hostedUploader(cluster, await bundles.for(node))(node),
     })
     close = session.close
+    const isEmpty = plan !== undefined && plan.steps.length > 0 && !plan.steps.some(mayRun)
+    const settled = isEmpty && hasPassed(baseline, cluster) ? baseline.checks : undefined
     // Before the first change, because it can take minutes, or fail.
-    if (!lab) await prepareBundles(session, bundles)
+    if (!lab && !settled) await prepareBundles(session, bundles)
     const part = lab && { lab, image: async () => labImageOf(await bundles.main()) }
     const kubernetesDigest = await bundles.kubernetesDigest()
-    const work = (): Promise<Built> => buildCluster(session, part, () => changed, { ...intent, kubernetesDigest, plan })
+    const work = (): Promise<Built> => buildCluster(session, part, () => changed, { ...intent, kubernetesDigest, plan, settled })
     // A cluster that was never in service has no clients.
     const isMeasured = intent.measure === true && (await session.ctx.inService())
     const { result: built, clients } = isMeasured
