@@ -1,6 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
+import { stringify } from 'yaml'
 import { initText } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import { targetOf } from '../../src/operate/access/place.js'
@@ -70,4 +71,17 @@ it('a removed machine whose address refuses the login counts as gone only if the
   await expect(responds([])).rejects.toMatchObject({ problem: { code: 'Q4088', data: { name: 'w-2' } } })
   await expect(responds(['w-1'])).rejects.toMatchObject({ problem: { code: 'Q4088' } })
   expect(await responds(['w-2'])).toBe(false)
+})
+
+it('with dual stack, a new host does not inherit the IPv6 address of the previous one', async () => {
+  const machines = [
+    { name: 'cp-1', address: '10.99.0.21', ipv6Address: 'fd00::21', roles: ['control-plane', 'etcd', 'balancer', 'worker'] },
+  ]
+  const spec = { endpoint: { address: '10.99.0.10' }, network: { ipv6: {} }, ssh: { user: 'root' }, machines }
+  const file = join(root, 'prod.yaml')
+  writeFileSync(file, stringify({ apiVersion: 'quorate.dev/v1alpha1', kind: 'Cluster', metadata: { name: 'prod' }, spec }))
+  mkdirSync(stateOf('prod', 'hosts').dir, { recursive: true })
+  const [refusal] = await thrownBy(prepareMove(file, 'cp-1', '10.99.0.22'))
+  expect(refusal?.data.remedy).toBe('write --address 10.99.0.22,IPV6')
+  await expect(prepareMove(file, 'cp-1', '10.99.0.22,fd00::22')).resolves.toMatchObject({ verb: 'machine replace' })
 })

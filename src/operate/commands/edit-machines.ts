@@ -152,6 +152,12 @@ export const prepareMove = async (file: string, name: string, addresses: string)
         what: `${name} has no ipv6Address`,
         remedy: `write --address ${address}`,
       })
+    if (isMoved && known.ipv6Address && !ipv6Address && placeOf(cluster) === 'hosts')
+      throw problemError('invalid-usage', {
+        command: 'machine replace',
+        what: `the new host of ${name} needs an IPv6 address, too`,
+        remedy: `write --address ${address},IPV6`,
+      })
     // The new host has none of the programs that the previous one kept.
     return moveMachine(isMoved ? withoutMachineKeep(text, [name]) : text, name, address, ipv6Address)
   }
