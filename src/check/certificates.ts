@@ -1,6 +1,6 @@
 import { lifetimes } from '../config/lifetimes.js'
-import { ipv6Addresses } from '../features/dual-stack/model.js'
-import { type Cluster, endpointNames, entryAddresses, nodes } from '../model/cluster.js'
+import { endpointAddresses } from '../features/dual-stack/model.js'
+import { type Cluster, endpointNames, nodes } from '../model/cluster.js'
 import type { ProblemName } from '../model/problem-codes.js'
 import type { Live } from '../observe/live.js'
 import { type ApiEndpoint, apiEndpoints } from '../render/endpoint.js'
@@ -55,9 +55,7 @@ const names = defineClaim({
     const { name: endpointName } = cluster.endpoint
     // If kubeadm's endpoint is a name, the certificates lack the address behind it.
     const wanted =
-      cluster.observed && endpointName
-        ? [endpointName]
-        : [...new Set([...entryAddresses(cluster), ...ipv6Addresses([cluster.endpoint]), ...endpointNames(cluster)])]
+      cluster.observed && endpointName ? [endpointName] : [...new Set([...endpointAddresses(cluster), ...endpointNames(cluster)])]
     const findings = serversOf(cluster, live).map(({ name, address }): Finding => {
       const seen = live.certificates?.find((one) => one.machine === name)
       if (!seen) return notSeen(name, 'showed no certificate')

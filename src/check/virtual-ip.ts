@@ -1,5 +1,5 @@
-import { ipv6Addresses } from '../features/dual-stack/model.js'
-import { balancers, type Cluster, entryAddresses, hasOnlyName, hasVirtualIp } from '../model/cluster.js'
+import { endpointAddresses } from '../features/dual-stack/model.js'
+import { balancers, type Cluster, hasOnlyName, hasVirtualIp } from '../model/cluster.js'
 import type { Observed } from '../model/observed.js'
 import { broken, type Claim, defineClaim, fine, held, type Judgement, judgeAll, listed, unseen, wrong } from './claim.js'
 import { commandsOf, majorityClaims, perBalancer } from './majority.js'
@@ -31,7 +31,7 @@ const oneHolder = defineClaim({
   judge: (cluster, observed) => judgeHolders(cluster, observed, cluster.endpoint.address, observed.virtualIpHolders),
 })
 
-const otherAddresses = (cluster: Cluster): string[] => [...entryAddresses(cluster).slice(1), ...ipv6Addresses([cluster.endpoint])]
+const otherAddresses = (cluster: Cluster): string[] => endpointAddresses(cluster).slice(1)
 
 /** Separate from the endpoint: while balancers change one after another, none may have a new address yet. */
 const othersHeld = defineClaim({

@@ -1,5 +1,5 @@
-import { podSubnets, serviceSubnets } from '../features/dual-stack/model.js'
-import { type Cluster, entryAddresses, machineSubnets, nodeLocalAddress } from '../model/cluster.js'
+import { endpointAddresses, podSubnets, serviceSubnets } from '../features/dual-stack/model.js'
+import { type Cluster, machineSubnets, nodeLocalAddress } from '../model/cluster.js'
 import { shellQuote } from './process.js'
 
 /** The hosts and subnets that a machine reaches without a proxy. curl before 7.86 knows no subnets, so single addresses are listed, too. */
@@ -8,7 +8,7 @@ export const directHosts = (cluster: Cluster, address: string): string[] => {
   const etcd = (cluster.etcd.external?.endpoints ?? []).map((endpoint) => new URL(endpoint).hostname)
   return [
     address,
-    ...entryAddresses(cluster),
+    ...endpointAddresses(cluster),
     nodeLocalAddress,
     ...etcd,
     ...machineSubnets(cluster),

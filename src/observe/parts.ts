@@ -1,15 +1,15 @@
 import { X509Certificate } from 'node:crypto'
 import type { PeerCertificate } from 'node:tls'
-import { shortIpv6 } from '../base/ipv6.js'
+import { alternativeNames } from '../base/alternative-names.js'
 import { pemBlocks } from '../base/pem.js'
 import { reasonOf } from '../base/reason.js'
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import { unreadyAddons } from '../features/addons/observe.js'
 import { metallbNamespace } from '../features/addons/render/metallb.js'
-import { ipv6Addresses } from '../features/dual-stack/model.js'
+import { endpointAddresses } from '../features/dual-stack/model.js'
 import type { Fleet } from '../machine/fleet.js'
-import { type Cluster, controlPlanes, entryAddresses, etcdMachines, hasVirtualIp, nodes } from '../model/cluster.js'
+import { type Cluster, controlPlanes, etcdMachines, hasVirtualIp, nodes } from '../model/cluster.js'
 import { withLogins } from '../model/condition.js'
 import type { Observed } from '../model/observed.js'
 import { proxyIn } from '../model/proxy.js'
@@ -132,7 +132,7 @@ const serverCertificates = async (ctx: PartContext): Promise<{ machine: string; 
 const servedCertificates = async (ctx: PartContext): Promise<ServedCertificate[]> => {
   const ends = pemBlocks(ctx.authorities).map((one) => new X509Certificate(one).validTo)
   return (await serverCertificates(ctx)).map(({ machine, peer }) => {
-    const names = (peer.subjectaltname ?? '').split(', ').map((name) => shortIpv6(name.replace(/^(DNS|IP Address):/, '')))
+    const names = alternativeNames(peer.subjectaltname)
     return { machine, notAfterMs: Date.parse(peer.valid_to), endsWithAuthority: ends.includes(peer.valid_to), names }
   })
 }
@@ -190,7 +190,7 @@ export const parts: Readonly<Record<Part, (ctx: PartContext) => Promise<Sight>>>
   }),
   balancers: async (ctx) => {
     const { address } = ctx.cluster.endpoint
-    const virtualIps = hasVirtualIp(ctx.cluster) ? [...entryAddresses(ctx.cluster), ...ipv6Addresses([ctx.cluster.endpoint])] : []
+    const virtualIps = hasVirtualIp(ctx.cluster) ? endpointAddresses(ctx.cluster) : []
     const sights = await Promise.all(
       withLogins(ctx.cluster)
         .machines.filter((m) => proxyPlace(ctx.cluster, m) !== undefined)

@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { shortIpv6 } from '../base/ipv6.js'
+import { alternativeNames } from '../base/alternative-names.js'
 import { pemBlocks } from '../base/pem.js'
 import { lifetimes } from '../config/lifetimes.js'
 import type { Authorities } from './authorities.js'
@@ -13,14 +13,6 @@ import { type Subject, splitNames } from './subjects.js'
 export class NotIssued extends Error {
   override readonly name = 'NotIssued'
 }
-
-/** Node formats alternative names as `DNS:a, IP Address:1.2.3.4`. */
-const namesOf = (certificate: X509Certificate): string[] =>
-  (certificate.subjectAltName ?? '')
-    .split(', ')
-    .filter((entry) => entry !== '')
-    .map((entry) => entry.replace(/^(DNS|IP Address):/, ''))
-    .map(shortIpv6)
 
 const usageOids = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const
 
@@ -43,7 +35,7 @@ const isCurrent = (pair: KeyPair, subject: Subject, authority: KeyPair, nowMs: n
     const issuer = issuerOf(authority)
     const issuedMs = Date.parse(certificate.validFrom)
     const wanted = splitNames(subject.names)
-    const had = splitNames(namesOf(certificate))
+    const had = splitNames(alternativeNames(certificate.subjectAltName))
     const who = [...(subject.organization ? [`O=${subject.organization}`] : []), `CN=${subject.commonName}`].join('\n')
     // If the authority itself expires soon, its remaining time is sufficient.
     const enoughMs = Math.min(subject.lasting ? Number.POSITIVE_INFINITY : nowMs + lifetimes.renewMs, Date.parse(issuer.validTo))

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
-import { ipv6Addresses, nodeAddresses } from '../features/dual-stack/model.js'
+import { endpointAddresses, nodeAddresses } from '../features/dual-stack/model.js'
 import { hostedApiNames } from '../features/hosted/render/names.js'
-import { type Cluster, controlPlanes, endpointNames, entryAddresses, hasEtcdPod, type MachineSpec, topologyOf } from '../model/cluster.js'
+import { type Cluster, controlPlanes, endpointNames, hasEtcdPod, type MachineSpec, topologyOf } from '../model/cluster.js'
 import { apiEndpoints } from '../render/endpoint.js'
 import { kubernetesServiceIp } from '../render/subnet.js'
 import type { AuthorityName } from './authorities.js'
@@ -34,8 +34,7 @@ export const apiServerNames = (cluster: Cluster): string[] =>
     kubernetesServiceIp(cluster.network.serviceSubnet),
     '127.0.0.1',
     ...controlPlanes(cluster).map((m) => m.address),
-    ...entryAddresses(cluster),
-    ...ipv6Addresses([cluster.endpoint]),
+    ...endpointAddresses(cluster),
     ...endpointNames(cluster),
     ...(cluster.hosted ? [...hostedApiNames(cluster, cluster.hosted), ...apiEndpoints(cluster).map((m) => m.address)] : []),
   ])

@@ -4,14 +4,13 @@ import { mergeDeeply } from '../base/merge.js'
 import { imageOfProgram } from '../bundle/pins.js'
 import { lifetimes } from '../config/lifetimes.js'
 import { parseVersion } from '../config/versions.js'
-import { ipv6Addresses, nodeAddresses, podSubnets, serviceSubnets } from '../features/dual-stack/model.js'
+import { endpointAddresses, nodeAddresses, podSubnets, serviceSubnets } from '../features/dual-stack/model.js'
 import { verifiesKubelets } from '../features/takeover/model.js'
 import { etcdImageOf } from '../features/takeover/render.js'
 import {
   type Cluster,
   controlPlanes,
   endpointNames,
-  entryAddresses,
   hasEtcdPod,
   type MachineSpec,
   topologyOf,
@@ -155,8 +154,7 @@ const clusterConfiguration = (cluster: Cluster, machine: MachineSpec, timing: Ti
         ...new Set([
           '127.0.0.1',
           'localhost',
-          ...entryAddresses(cluster),
-          ...ipv6Addresses([cluster.endpoint]),
+          ...endpointAddresses(cluster),
           ...endpointNames(cluster),
           ...controlPlanes(cluster).flatMap((m) => [m.name, m.address]),
         ]),

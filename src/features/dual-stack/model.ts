@@ -1,5 +1,5 @@
 import { formatIpv6, parseIpv6, shortIpv6, shortIpv6Subnet } from '../../base/ipv6.js'
-import type { Cluster, MachineSpec } from '../../model/cluster.js'
+import { type Cluster, entryAddresses, type MachineSpec } from '../../model/cluster.js'
 import { defaultIpv6Subnets } from '../../model/settings/ipv6.js'
 
 // A file can spell an IPv6 address in several ways. These functions return the one that programs print. Lists have IPv4 first, which makes it the
@@ -27,6 +27,9 @@ export const ipv6Of = ({ ipv6Address }: { ipv6Address?: string }): string | unde
 
 /** Those of the machines or endpoints that have one. */
 export const ipv6Addresses = (owners: readonly { ipv6Address?: string }[]): string[] => owners.flatMap((owner) => ipv6Of(owner) ?? [])
+
+/** The addresses of the endpoint in both families. */
+export const endpointAddresses = (cluster: Cluster): string[] => [...entryAddresses(cluster), ...ipv6Addresses([cluster.endpoint])]
 
 export const nodeAddresses = (machine: MachineSpec): string[] => [machine.address, ...ipv6Addresses([machine])]
 

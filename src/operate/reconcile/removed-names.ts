@@ -1,5 +1,5 @@
-import { ipv6Addresses } from '../../features/dual-stack/model.js'
-import { type Cluster, endpointNames, entryAddresses } from '../../model/cluster.js'
+import { endpointAddresses, ipv6Addresses } from '../../features/dual-stack/model.js'
+import { type Cluster, endpointNames } from '../../model/cluster.js'
 import { type Problem, problem } from '../../model/problem.js'
 import type { Context } from '../change/context.js'
 import type { PlanOptions } from '../options.js'
@@ -8,7 +8,7 @@ const covers = (pattern: string, name: string): boolean => pattern === name || p
 
 /** The names that the certificates of the API servers lose. */
 const removedNames = (applied: Cluster, wanted: Cluster): string[] => {
-  const kept = [...endpointNames(wanted), ...entryAddresses(wanted), ...ipv6Addresses([wanted.endpoint])]
+  const kept = [...endpointNames(wanted), ...endpointAddresses(wanted)]
   return [...new Set([...endpointNames(applied), ...ipv6Addresses([applied.endpoint])])].filter(
     (name) => !kept.some((one) => covers(one, name)),
   )
