@@ -16,7 +16,7 @@ const wanted = { kubernetesVersion: defaults.kubernetesVersion, source: 'auto', 
 const { values, note } = collect()
 
 await withScratch('first-start', async ({ root, withCluster }) => {
-  const { files, pinsDir } = await mirrorOf(await ensureBundle(wanted), root, { isCompressed: true })
+  const { files, pinsDir } = await mirrorOf([await ensureBundle(wanted)], root, { isCompressed: true })
   const server = await releaseServer(files)
   const cache = join(root, 'cache')
   Object.assign(process.env, { QUORATE_RELEASES_URL: server.url, QUORATE_CACHE: cache })

@@ -29,10 +29,10 @@ int main(int count, char **words) {
 const pauseLabel = `pause-${keyOf(pauseSource)}`
 
 /** Compiles `dir`/pause. It is static, because its image contains nothing else. */
-export const makePause = async (dir: string, signal?: AbortSignal): Promise<void> => {
+export const makePause = async (dir: string, signal?: AbortSignal, compiler = 'gcc'): Promise<void> => {
   const source = join(dir, 'pause.c')
   await writeFile(source, pauseSource)
-  await runProcess(contained(['gcc', '-Os', '-static', '-s', '-o', join(dir, 'pause'), source]), {
+  await runProcess(contained([compiler, '-Os', '-static', '-s', '-o', join(dir, 'pause'), source]), {
     timeoutMs: 60_000,
     ...(signal ? { signal } : {}),
   })

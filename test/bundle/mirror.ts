@@ -8,12 +8,14 @@ import { runProcess } from '../../src/machine/process.js'
 import { tarOf } from '../image/images.js'
 import { digestOf } from './release-server.js'
 
-type Mirrored = Pick<Bundle, 'kubernetesVersion' | 'processor' | 'binaries'> & { optional?: string[] }
+export interface Mirrored extends Pick<Bundle, 'kubernetesVersion' | 'processor' | 'binaries'> {
+  optional?: string[]
+  /** By the name of a release: the lowest layer of the image that it is or contains. */
+  bases?: Record<string, Buffer>
+}
 
 interface Options {
   isCompressed: boolean
-  /** By the name of a release: the lowest layer of the image that it is or contains. */
-  bases?: Record<string, Buffer>
 }
 
 /** As `docker save` writes it. */
@@ -21,9 +23,9 @@ const savedImage = (layer: Buffer) => tarOf({ 'a/layer.tar': layer, 'manifest.js
 
 const contentOf = async (
   { name, unpack, programs, base }: ReleasePin,
-  { binaries }: Mirrored,
+  { binaries, bases }: Mirrored,
   dir: string,
-  { isCompressed, bases }: Options,
+  { isCompressed }: Options,
 ) => {
   if (!unpack) return readFile(binaries[programs[0] ?? ''] ?? '')
   for (const program of programs) {
@@ -38,28 +40,33 @@ const contentOf = async (
 }
 
 /**
- * Packs the programs of a bundle in the formats of the official releases. Returns the files for `releaseServer`, and a copy of the pins with
- * their digests. Writes only below `dir`.
+ * Packs the programs of bundles, one for each processor type, in the formats of the official releases. Returns the files for `releaseServer`,
+ * and a copy of the pins with their digests. Writes only below `dir`.
  */
-export const mirrorOf = async (bundle: Mirrored, dir: string, options: Options) => {
+export const mirrorOf = async (bundles: readonly Mirrored[], dir: string, options: Options) => {
   const files: Record<string, Buffer> = {}
   const sums: string[] = []
-  for (const pin of (await pinsOf(bundle)).releases) {
-    const content = await contentOf(pin, bundle, join(dir, 'releases'), options)
-    if (pin.image) {
-      const { host, name } = parseReference(pin.image)
-      const add = (kind: string, bytes: Buffer) => {
-        const digest = `sha256:${digestOf(bytes)}`
-        files[`/${host}/v2/${name}/${kind}/${digest}`] = bytes
-        return { digest, size: bytes.length }
-      }
-      const layers = [options.bases?.[pin.name] ?? [], content].flat().map((layer) => add('blobs', layer))
-      sums.push(`${pin.image} ${add('manifests', Buffer.from(JSON.stringify({ layers }))).digest}`)
-    } else {
-      files[pin.url.replace('https:/', '')] = content
-      sums.push(`${pin.url} sha256:${digestOf(content)}`)
-    }
+  const add = (image: string, kind: string, bytes: Buffer) => {
+    const { host, name } = parseReference(image)
+    const digest = `sha256:${digestOf(bytes)}`
+    files[`/${host}/v2/${name}/${kind}/${digest}`] = bytes
+    return { digest, size: bytes.length }
   }
+  const addManifest = (image: string, manifest: object) => add(image, 'manifests', Buffer.from(JSON.stringify(manifest)))
+  const indexes = new Map<string, object[]>()
+  for (const bundle of bundles)
+    for (const pin of (await pinsOf(bundle)).releases) {
+      const content = await contentOf(pin, bundle, join(dir, bundle.processor), options)
+      if (pin.image) {
+        const layers = [bundle.bases?.[pin.name] ?? [], content].flat().map((layer) => add(pin.image, 'blobs', layer))
+        const platform = { os: 'linux', architecture: bundle.processor }
+        indexes.set(pin.image, [...(indexes.get(pin.image) ?? []), { ...addManifest(pin.image, { layers }), platform }])
+      } else {
+        files[pin.url.replace('https:/', '')] = content
+        sums.push(`${pin.url} sha256:${digestOf(content)}`)
+      }
+    }
+  for (const [image, manifests] of indexes) sums.push(`${image} ${addManifest(image, { manifests }).digest}`)
   const pins = join(dir, 'pins')
   await cp(pinsDir, pins, { recursive: true })
   await writeFile(join(pins, 'releases.sum'), sums.join('\n'))

@@ -42,7 +42,7 @@ const mirror = async (processor: string, tools: string[]) => {
     kubernetes: layerWith('usr/local/bin/kube-proxy', ...tools),
     agnhost: layerWith('usr/bin/sh', 'usr/bin/mkdir', 'usr/bin/rm'),
   }
-  const { files, pinsDir } = await mirrorOf({ kubernetesVersion, processor, optional, binaries }, dir, { isCompressed: true, bases })
+  const { files, pinsDir } = await mirrorOf([{ kubernetesVersion, processor, optional, binaries, bases }], dir, { isCompressed: true })
   const server = await releaseServer(files)
   vi.stubEnv('QUORATE_RELEASES_URL', server.url)
   return { pinsDir, close: server.close }

@@ -18,7 +18,7 @@ afterAll(async () => {
 
 it('prepares the disks of machines during a download, and continues after its failure', async ({ onTestFinished }) => {
   const original = await ensureBundle(wanted)
-  const { files, pinsDir } = await mirrorOf(original, dir, { isCompressed: false })
+  const { files, pinsDir } = await mirrorOf([original], dir, { isCompressed: false })
   const cache = openCache(join(dir, 'cache'))
   const namesIn = async (folder: string): Promise<string[]> =>
     (await readdir(join(cache.root, folder)).catch(() => [])).map((label) => label.replace(/-[^-]*$/, ''))

@@ -5,7 +5,7 @@ import type { Bundle } from '../../src/bundle/bundle.js'
 import { inNamespace } from '../../src/lab/network.js'
 import type { LabPaths } from '../../src/lab/paths.js'
 import { packageFile } from '../../src/package.js'
-import { mirrorOf } from '../bundle/mirror.js'
+import { type Mirrored, mirrorOf } from '../bundle/mirror.js'
 import { endChild } from '../end-child.js'
 import { type RunOptions, startProgram } from '../lab/quorate.js'
 import { likeAMac } from './like-a-mac.js'
@@ -15,8 +15,9 @@ const nobody = 65_534
 /**
  * An installed quorate for a user without rights, on a computer that reports macOS and the other processor type. It has no /proc, and
  * its PATH has only Node, ssh and the tar of BSD. It reaches the network of a lab, and a mirror of the releases on the loopback there.
+ * That also has the files in `more`, and the programs of `others`.
  */
-export const openLaptop = async (lab: LabPaths, bundle: Bundle, more: Record<string, Buffer>) => {
+export const openLaptop = async (lab: LabPaths, bundle: Bundle, more: Record<string, Buffer>, others: readonly Mirrored[] = []) => {
   const home = mkdtempSync('/var/tmp/quorate-laptop-')
   const at = (path: string) => {
     mkdirSync(dirname(join(home, path)), { recursive: true })
@@ -27,7 +28,7 @@ export const openLaptop = async (lab: LabPaths, bundle: Bundle, more: Record<str
   const { archive } = bundle.images.find(({ reference }) => reference.includes('kube-proxy'))
   const inImage = (path: string) => execFileSync('tar', ['-xOf', archive, path], { maxBuffer: 2 ** 30 })
   const bases = { kubernetes: inImage(JSON.parse(String(inImage('manifest.json')))[0].Layers[0]) }
-  const { files, pinsDir } = await mirrorOf(bundle, at('work'), { isCompressed: false, bases })
+  const { files, pinsDir } = await mirrorOf([{ ...bundle, bases }, ...others], at('work'), { isCompressed: false })
   cpSync(join(pinsDir, 'releases.sum'), at('quorate/bundle/releases.sum'))
   rmSync(at('work'), { recursive: true })
   for (const [path, content] of Object.entries({ ...files, ...more })) writeFileSync(at(`mirror${path}`), content)

@@ -7,9 +7,10 @@ import { inNetwork } from './network.js'
 
 /**
  * A machine for a lab has this clone in /srv/quorate/clone and its bundle in /srv/quorate/cache. A second of its clock takes `slowdown` real
- * seconds, so its processor appears this many times faster. A host has only a network card.
+ * seconds, so its processor appears this many times faster. The others have only a network card, which is in the namespace that
+ * `network` enters.
  */
-export type Machine = { use: 'lab'; slowdown: number } | { use: 'host'; card: number }
+export type Machine = { use: 'lab'; slowdown: number } | { use: 'host' | 'worker'; card: number; network?: readonly string[] }
 
 /** Parameters of the kernel. SELinux only warns by default. */
 const securityParameters = [`security=${security}`, ...(security === 'selinux' ? ['selinux=1', 'enforcing=1'] : [])]
@@ -19,7 +20,7 @@ const memoryOf = ({ use }: Machine): string => (use === 'lab' ? '6G' : '4G')
 
 /** Always uses the same single processor, because each system call of a user mode kernel takes eight times as long with more. */
 const userMode = (kernel: string, dir: string, machine: Machine): string[] => {
-  const card = machine.use === 'host' ? machine.card : 0
+  const card = machine.use === 'lab' ? 0 : machine.card
   return [
     ...['taskset', '-c', String(card % availableParallelism()), kernel, `mem=${memoryOf(machine)}`, 'ncpus=1', 'seccomp=on', 'noreboot'],
     ...[`uml_dir=${dir}/`, 'umid=uml', 'root=/dev/ubda', 'rw', `ubda=${dir}/root`],
@@ -50,7 +51,7 @@ const boards = {
 const qemu = ({ kind, processor }: Kernel, debian: string, dir: string, machine: Machine): string[] => {
   if (processor !== 'amd64' && processor !== 'arm64') throw new Error(`virtual machines are amd64 or arm64, not ${processor}`)
   const board = boards[processor]
-  installPackages(board.package)
+  installPackages(board.package, 'ipxe-qemu')
   return [
     ...board.argv,
     ...(kind === 'kvm' ? ['-enable-kvm', '-cpu', 'host'] : ['-cpu', board.model]),
@@ -73,6 +74,6 @@ const slowClock = (slowdown: number, dir: string): string[] => {
 
 /** The command that runs a machine whose disks are in `dir`. `debian` is the result of `debianDisk`. */
 export const machineCommand = (kernel: Kernel, debian: string, dir: string, machine: Machine): string[] => [
-  ...(machine.use === 'host' ? inNetwork : slowClock(machine.slowdown, dir)),
+  ...(machine.use === 'lab' ? slowClock(machine.slowdown, dir) : (machine.network ?? inNetwork)),
   ...(kernel.kind === 'user-mode' ? userMode(kernel.path, dir, machine) : qemu(kernel, debian, dir, machine)),
 ]

@@ -30,10 +30,12 @@ const docker = ['docker.io', 'busybox-static', ...(release === 'bookworm' ? [] :
 
 /** What a machine is for. It has no network to install packages from, so its disk contains those that quorate would install. */
 export type Use = keyof typeof packagesFor
+const ofNodes = ['openssh-server', 'ca-certificates', 'haproxy', 'iptables', 'conntrack', 'socat', 'ethtool', 'curl']
 const packagesFor = {
   lab: ['systemd-container', 'openssh-client', ...(hasNode ? ['nodejs'] : []), ...docker],
+  worker: ofNodes,
   host: [
-    ...['openssh-server', 'ca-certificates', 'haproxy', 'keepalived', 'iptables', 'conntrack', 'socat', 'ethtool', 'curl'],
+    ...[...ofNodes, 'keepalived'],
     // Of an owner who already uses the host.
     ...['ufw', 'firewalld', 'netplan.io', 'systemd-resolved', 'nginx-light', ...docker],
   ],
@@ -66,6 +68,14 @@ mkfs.ext4 -q -L root -d "$root" "$1.new"
 rm -rf "$root"
 `
 
+/** Lets this computer run the programs of another processor type until the script ends, unless it already does. */
+const emulating = (processor: string): string => `
+name=qemu-${processor === 'arm64' ? 'aarch64' : 'x86_64'} formats=/proc/sys/fs/binfmt_misc undo=
+trap 'eval "$undo"' EXIT
+if [ ! -e $formats/register ]; then mount -t binfmt_misc none $formats; undo="umount $formats"; fi
+if [ ! -e $formats/$name ]; then cat /usr/lib/binfmt.d/$name.conf >$formats/register; undo="echo -1 >$formats/$name; $undo"; fi
+`
+
 /** The disk with Debian, created once. Returns its path without the extension; its kernel, if it has one, is next to it. */
 export const debianDisk = (use: Use, { kind, processor }: Kernel): string => {
   const console = packageFile('test/vm/console.sh')
@@ -76,8 +86,9 @@ export const debianDisk = (use: Use, { kind, processor }: Kernel): string => {
   const disk = join(dir, `${release}-${key}`)
   if (existsSync(`${disk}.raw`)) return disk
   mkdirSync(dir, { recursive: true })
-  installPackages('mmdebstrap', ...(processor === ownProcessor() ? [] : ['arch-test', 'qemu-user-static']))
-  run(makeDebian, [disk, include, console, release, processor])
+  const isForeign = processor !== ownProcessor()
+  installPackages('mmdebstrap', ...(isForeign ? ['arch-test', 'qemu-user-static'] : []))
+  run((isForeign ? emulating(processor) : '') + makeDebian, [disk, include, console, release, processor])
   renameSync(`${disk}.new`, `${disk}.raw`)
   return disk
 }

@@ -12,6 +12,18 @@ import { inNetwork, makeNetwork, removeNetwork } from './network.js'
 const address = '10.99.0.21'
 export const kubectl = 'kubectl --kubeconfig /etc/kubernetes/admin.conf'
 
+/** A script that connects a new machine to 10.99.0.0/24, lets root log in with a key, and prints its host key. */
+export const asHost = (name: string, address: string, publicKeyFile: string): string => `set -e
+hostnamectl set-hostname ${name}; echo '127.0.1.1 ${name}' >>/etc/hosts
+card=$(basename "$(dirname "$(grep -l '^52:54' /sys/class/net/*/address)")")
+for unit in systemd-resolved haproxy keepalived nginx docker.socket docker containerd; do
+  if systemctl cat $unit >/dev/null 2>&1; then systemctl disable --now $unit 2>/dev/null; fi
+done
+rm -f /etc/resolv.conf; echo 'nameserver 10.99.0.254' >/etc/resolv.conf
+ip link set "$card" up; ip addr add ${address}/24 dev "$card"; ip route add default via 10.99.0.254
+install -d -m 700 /root/.ssh; echo '${readFileSync(publicKeyFile, 'utf8').trim()}' >/root/.ssh/authorized_keys
+cat /etc/ssh/ssh_host_ed25519_key.pub`
+
 /** Starts one virtual machine for the tests of a group, and builds the bundle with an optional part. `fields` are those of its machine in the file. */
 export const singleHost = (kernel: Kernel, part: string, fields: object = {}) => {
   const cwd = mkdtempSync(join(tmpdir(), 'quorate-vm-host-'))
@@ -48,14 +60,7 @@ export const singleHost = (kernel: Kernel, part: string, fields: object = {}) =>
     makeNetwork('10.99.0.254/24', 1, kernel)
     await runProcess(['ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', join(cwd, 'key')])
     machine = await startMachine(kernel, { use: 'host', card: 1 })
-    const hostKey = await sh(`set -e
-hostnamectl set-hostname cp-1; echo '127.0.1.1 cp-1' >>/etc/hosts
-card=$(basename "$(dirname "$(grep -l '^52:54' /sys/class/net/*/address)")")
-systemctl disable --now systemd-resolved haproxy keepalived nginx docker.socket docker containerd 2>/dev/null
-rm /etc/resolv.conf; echo 'nameserver 10.99.0.254' >/etc/resolv.conf
-ip link set "$card" up; ip addr add ${address}/24 dev "$card"; ip route add default via 10.99.0.254
-install -d -m 700 /root/.ssh; echo '${readFileSync(join(cwd, 'key.pub'), 'utf8').trim()}' >/root/.ssh/authorized_keys
-cat /etc/ssh/ssh_host_ed25519_key.pub`)
+    const hostKey = await sh(asHost('cp-1', address, join(cwd, 'key.pub')))
     writeFileSync(join(cwd, 'known_hosts'), `${address} ${hostKey}\n`)
   }, 900_000)
   afterAll(async () => {

@@ -1,0 +1,49 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { vi } from 'vitest'
+import type { Bundle } from '../../src/bundle/bundle.js'
+import { contained } from '../../src/bundle/contained.js'
+import { programsFromModules } from '../../src/bundle/from-modules.js'
+import { makePause } from '../../src/bundle/pause.js'
+import { pinsDir, pinsOf } from '../../src/bundle/pins.js'
+import { runProcess } from '../../src/machine/process.js'
+import { otherProcessor } from '../image/images.js'
+import { installPackages, testCache } from '../in-use/images.js'
+
+const triplet = otherProcessor === 'arm64' ? 'aarch64-linux-gnu' : 'x86_64-linux-gnu'
+const servers = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler']
+
+/** `root` has the libraries for runc, and `root.tar` is the base of the image of kube-proxy. */
+const unpackDebian = `mkdir "$1"
+mmdebstrap --quiet --variant=extract --architectures="$2" --include=nftables,conntrack,netbase,libseccomp-dev bookworm - | tar -x -C "$1" --exclude='./dev/*'
+tar -cf "$1.tar" -C "$1" --exclude=./usr/share --exclude=./usr/include --exclude=./var --exclude='*.a' .`
+
+/**
+ * The programs of a worker with the other processor type, for a mirror. The first call on a computer compiles them, which takes as long as
+ * a bundle. The servers of the control plane stay those of `own`, because no worker starts them.
+ */
+export const foreignPrograms = async (own: Bundle) => {
+  const { kubernetesVersion } = own
+  await installPackages('mmdebstrap', `gcc-${triplet.replace('_', '-')}`, `libc6-dev-${otherProcessor}-cross`)
+  const debian = await testCache.produce(`debian-${otherProcessor}`, async (out) => {
+    await runProcess(contained(['sh', '-ec', unpackDebian, 'sh', join(out, 'root'), otherProcessor], { alone: true }), {
+      timeoutMs: 1_800_000,
+    })
+  })
+  const pause = await testCache.produce(`pause-${otherProcessor}`, (out) => makePause(out, undefined, `${triplet}-gcc`))
+  const modules = (await pinsOf({ kubernetesVersion })).modules.map((pin) => ({
+    ...pin,
+    processor: otherProcessor,
+    programs: pin.programs.filter(({ as }) => !servers.includes(as)),
+  }))
+  vi.stubEnv('CC', `${triplet}-gcc`)
+  vi.stubEnv('CGO_CFLAGS', `-O2 -idirafter ${debian}/root/usr/include`)
+  vi.stubEnv('CGO_LDFLAGS', `-L${debian}/root/usr/lib/${triplet}`)
+  const compiled = await programsFromModules(testCache, pinsDir, modules, () => undefined, {}).finally(() => vi.unstubAllEnvs())
+  return {
+    kubernetesVersion,
+    processor: otherProcessor,
+    binaries: { ...own.binaries, ...compiled, pause: join(pause, 'pause') },
+    bases: { kubernetes: readFileSync(join(debian, 'root.tar')) },
+  }
+}
