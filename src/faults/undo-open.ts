@@ -61,9 +61,10 @@ const undoFault = async (machine: Machine, id: string, title: string): Promise<U
 const undoOnMachine = async (machine: Machine): Promise<UndoneFault[]> => {
   const find = async (): Promise<Found> => parseFound((await machine.sh(findScript, { timeoutMs: findMs })).stdout)
   const undone: UndoneFault[] = []
-  for (const { id, title } of (await find()).faults) undone.push(await undoFault(machine, id, title))
+  const found = await find()
+  for (const { id, title } of found.faults) undone.push(await undoFault(machine, id, title))
   // Remains of faults whose folder no longer exists.
-  const left = await find()
+  const left = undone.length > 0 ? await find() : found
   for (const { family, name } of left.tables) {
     const result = await machine.exec(['nft', 'delete', 'table', family, name], { allowFailure: true, timeoutMs: findMs })
     undone.push({ machine: machine.name, id: idOfTable(name), what: `rules ${family} ${name} removed`, ok: result.exit === 0 })

@@ -80,9 +80,26 @@ export const dialEndpoint = (cluster: Cluster, dial: Dial): Dial => {
   return only && entries.length === 1 ? (_host, _port, options) => dial(only.address, only.port, options) : dialAny(dial, entries)
 }
 
+/** A lost packet makes a handshake much longer than this. */
+const longestRoundTripMs = 300
+
+/** Measures the link by the fastest handshake of TCP. A request on a new connection takes three round trips. */
+const measuring = (fleet: ConnectionOptions['fleet']): { dial: Dial; linkMs: () => number } => {
+  let fastestMs: number | undefined
+  return {
+    dial: async (host, port, options) => {
+      const startedMs = performance.now()
+      const connection = await fleet.dial(host, port, options)
+      fastestMs = Math.min(fastestMs ?? longestRoundTripMs, performance.now() - startedMs)
+      return connection
+    },
+    linkMs: () => 3 * (fastestMs ?? 0),
+  }
+}
+
 /** Does not connect yet: each client connects with its first request. */
 export const openConnections = ({ cluster, fleet, adminTls, etcdTls, host }: ConnectionOptions): Connections => {
-  const dial: Dial = (host, port, options) => fleet.dial(host, port, options)
+  const { dial, linkMs } = measuring(fleet)
   const apiServers = new Map(
     apiEndpoints(cluster).map((m) => [
       m.name,
@@ -98,7 +115,7 @@ export const openConnections = ({ cluster, fleet, adminTls, etcdTls, host }: Con
   }))
   return {
     apiServers,
-    anyServer: new FirstAnswer([...apiServers.values()]),
+    anyServer: new FirstAnswer([...apiServers.values()], linkMs),
     endpoint,
     apiAt: ({ address, port }, serverName) => new KubernetesClient({ host: address, port, serverName, tls: adminTls, dial }),
     etcd,

@@ -23,7 +23,11 @@ const isReady = async (client: KubernetesClient, deadlineMs: number, signal: Abo
  */
 export class FirstAnswer {
   #preferred = 0
-  constructor(private readonly servers: readonly KubernetesClient[]) {}
+  /** `linkMs`: what the network adds to a request on a new connection. A distant server must not count as late. */
+  constructor(
+    private readonly servers: readonly KubernetesClient[],
+    private readonly linkMs: () => number = () => 0,
+  ) {}
 
   ask<T>(
     question: (client: KubernetesClient, signal: AbortSignal) => Promise<T>,
@@ -55,12 +59,16 @@ export class FirstAnswer {
         const turn = started
         const isCurrent = (): boolean => started === turn && !stop.signal.aborted
         const nextUnlessReady = async (deadlineMs: number): Promise<void> => {
-          const ready = nextAfterMs > 0 && (await isReady(client, deadlineMs, stop.signal))
+          const ready = nextAfterMs > 0 && (await isReady(client, deadlineMs + this.linkMs(), stop.signal))
           if (!isCurrent()) return
           if (ready) timer = setTimeout(nextUnlessReady, laterReadyMs, laterReadyMs)
           else next()
         }
-        if (started < count) timer = setTimeout(nextUnlessReady, nextAfterMs, firstReadyMs)
+        // The link is known only when a connection has been made.
+        const allowForLink = (): void => {
+          timer = setTimeout(nextUnlessReady, this.linkMs(), firstReadyMs)
+        }
+        if (started < count) timer = setTimeout(nextAfterMs > 0 ? allowForLink : nextUnlessReady, nextAfterMs, firstReadyMs)
         question(client, stop.signal).then(
           (answer) => {
             if (stop.signal.aborted) return

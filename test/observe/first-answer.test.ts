@@ -17,9 +17,9 @@ const server = (...answers: Answer[]): KubernetesClient => {
 }
 
 describe('a request that takes long', () => {
-  const asking = async (servers: KubernetesClient[]) => {
+  const asking = async (servers: KubernetesClient[], linkMs = 0) => {
     const asked: number[] = []
-    const answer = await new FirstAnswer(servers).ask(async (client, signal) => {
+    const answer = await new FirstAnswer(servers, () => linkMs).ask(async (client, signal) => {
       const index = servers.indexOf(client)
       asked.push(index)
       if (index === 0) await pause(600, signal)
@@ -30,6 +30,10 @@ describe('a request that takes long', () => {
 
   it('is not sent to other servers while the first one is ready', async () => {
     expect(await asking([server('ready'), server('ready'), server('ready')])).toEqual({ asked: [0], answer: 0 })
+  })
+
+  it('is not late if the link explains its time', async () => {
+    expect(await asking([server('refused'), server('ready')], 60_000)).toEqual({ asked: [0], answer: 0 })
   })
 
   it.each(['not ready', 'refused'] as const)('is sent to the next server if the first one is %s', async (state) => {
