@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { parse } from '../src/cli/parse.js'
 import { commands, groups } from '../src/cli/table.js'
 import { checkGiven, longFlag, shortFlag, takesValue } from '../src/cli/usage.js'
+import { loadCluster } from '../src/config/load.js'
 import { timingOf } from '../src/config/timing.js'
 import { knownVersions } from '../src/config/versions.js'
 import { codes, forAnyCluster } from '../src/model/codes.js'
@@ -93,6 +94,11 @@ describe('the manual', () => {
     const isMeasured = (figure: string) => measured.some((one) => one.toFixed(figure.split('.')[1]?.length ?? 0) === figure)
     expect(quoted.length).toBeGreaterThan(0)
     expect(quoted.filter((figure) => !isMeasured(figure))).toEqual([])
+  })
+
+  it('has a cluster file in the README that loads without a warning', () => {
+    const [, , text = ''] = [...textOf('README.md').matchAll(fences)].find(([, language]) => language === 'yaml') ?? []
+    expect(loadCluster(text, 'shop.yaml')).toMatchObject({ cluster: { name: 'shop' }, problems: [] })
   })
 
   it('explains every unit that quorate adds to a machine', () => {

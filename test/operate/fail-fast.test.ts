@@ -3,7 +3,7 @@ import { FakeMachine } from '../../src/machine/fake.js'
 import { isSilence } from '../../src/machine/ssh-errors.js'
 import { problemError } from '../../src/model/problem.js'
 import { openConnections } from '../../src/observe/connections.js'
-import { observeBaseline } from '../../src/operate/change/baseline.js'
+import { hasPassed, observeBaseline } from '../../src/operate/change/baseline.js'
 import { claimsWork } from '../../src/operate/change/claims-work.js'
 import { failingFast } from '../../src/operate/change/fail-fast.js'
 import { World } from '../check/support/world.js'
@@ -51,4 +51,12 @@ it('a plan reports the failures of the baseline without checking again', async (
   const before = [holds('endpoint/answers'), fails('nodes/ready', 'cp-3')]
   const seen = await claimsWork({ connections: {} }, { changed: () => false, hold: () => {}, before }).observe()
   expect(seen).toEqual({ state: 'todo', reason: expect.stringContaining('1 of 2 checks fail: nodes/ready') })
+})
+
+it('the checks of the baseline stand for a cluster only if it runs whole, and all of them have passed', () => {
+  const passed = { ...baselineOf({ kind: 'apply' }), files: [demo], absent: [], checks: [holds('nodes/ready')] }
+  expect(hasPassed(passed, structuredClone(demo))).toBe(true)
+  expect(hasPassed(passed, { ...demo, machines: demo.machines.slice(1) })).toBe(false)
+  for (const other of [{ checks: [] }, { checks: [fails('nodes/ready', 'w-1')] }, { absent: ['w-1'] }, { files: [demo, demo] }])
+    expect(hasPassed({ ...passed, ...other }, demo), JSON.stringify(Object.keys(other))).toBe(false)
 })
