@@ -59,9 +59,10 @@ export const claimsWork = (session: Session, { changed, hold, only, before = [] 
   observe: async () => {
     if (changed()) return { state: 'todo', reason: 'something changed' }
     if (!session.connections) return { state: 'todo', reason: 'nothing is built yet' }
-    const results = before.length > 0
-      ? [...before]
-      : await confirmCluster({ ...(await judging(session, session.cluster)), withAdvice: false, ...(only ? { only } : {}) })
+    const results =
+      before.length > 0
+        ? [...before]
+        : await confirmCluster({ ...(await judging(session, session.cluster)), withAdvice: false, ...(only ? { only } : {}) })
     hold(results)
     const open = results.filter((r) => r.verdict !== 'True')
     const first = open[0]

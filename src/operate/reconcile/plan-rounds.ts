@@ -75,8 +75,7 @@ const planRound = async (
   const before = failuresOf(baseline).length > 0 || hasPassed(baseline, cluster) ? baseline.checks : []
 
   const planPhases = async (session: Session, prepared: readonly PlannedStep[]): Promise<Plan> => {
-    const observe = (): Promise<Plan> =>
-      planCluster(session, own.lab, round, { running: earlier?.cluster, before, prepared })
+    const observe = (): Promise<Plan> => planCluster(session, own.lab, round, { running: earlier?.cluster, before, prepared })
     if (!earlier) return observe()
     if (getsKeys && isDeepStrictEqual(cluster, earlier.cluster)) return withOtherKeys(earlier.phases, getsKeys)
     const changed = await assume(session, earlier.files)
