@@ -10,7 +10,7 @@ import { packageFile } from '../../src/package.js'
 import type { Kernel } from './kernel.js'
 
 const run = (script: string, args: readonly string[]): void => {
-  execFileSync('sh', ['-ec', script, 'sh', ...args], { stdio: ['ignore', 'inherit', 'inherit'], timeout: 1_800_000 })
+  execFileSync('sh', ['-ec', script, 'sh', ...args], { stdio: ['ignore', 'inherit', 'inherit'], timeout: 3_600_000 })
 }
 
 /** Installs Debian packages on this computer. */
