@@ -60,7 +60,7 @@ export const stages = [
   { name: 'old-bundle', command: prepared('old-bundle'), minutes: 60, needs: ['build'] },
   { name: 'upgrade', owns: (file) => upgradeFiles.includes(file), minutes: 40, needs: ['tools', 'bundle', 'old-bundle'], machines: true },
   { name: 'vm-kernel', command: prepared('vm-kernel'), minutes: 60, root: true },
-  { name: 'vm', owns: of('vm'), minutes: 90, needs: ['bundle', 'vm-kernel'], machines: true },
+  { name: 'vm', owns: of('vm'), minutes: 180, needs: ['bundle', 'vm-kernel'], machines: true },
   { name: 'vm-drill', owns: of('vm-drill'), minutes: 180, needs: ['bundle', 'vm-kernel'], machines: true },
   { name: 'whole-drill', owns: of('whole-drill'), minutes: 90, needs: ['tools', 'bundle'], machines: true },
   { name: 'years', owns: (file) => of('years')(file) && file !== operatorsFile, minutes: 90, needs: ['bundle'], machines: true },
