@@ -35,7 +35,8 @@ const packagesFor = {
   lab: ['systemd-container', 'openssh-client', ...(hasNode ? ['nodejs'] : []), ...docker],
   worker: ofNodes,
   host: [
-    ...[...ofNodes, 'keepalived'],
+    ...ofNodes,
+    'keepalived',
     // Of an owner who already uses the host.
     ...['ufw', 'firewalld', 'netplan.io', 'systemd-resolved', 'nginx-light', ...docker],
   ],

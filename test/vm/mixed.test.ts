@@ -63,7 +63,7 @@ afterAll(async () => {
 })
 
 it('machine add gives the worker its own programs and images', async () => {
-  // An emulator is too slow for the deadlines of the checks that use SSH. So the command is stopped when only these are left to do.
+  // An emulator is too slow for the deadlines of the checks that use SSH. So the command is stopped when its last checks begin.
   const done: string[] = []
   const { err } = await laptop.run(['machine', 'add', `w-1=${address}`, '--file', 'cluster.yaml', '-o', 'events'], {
     limitMs: 3_600_000,
