@@ -340,6 +340,7 @@ export const problemCodes = {
   'restart-unfinished': 'Q4355',
   'no-room-to-set-aside': 'Q4356',
   'etcd-data-newer': 'Q4357',
+  'restart-not-survived': 'Q4358',
   'snapshot-needs-cluster': 'Q4371',
   'snapshot-needs-keys': 'Q4372',
   'snapshot-of-another-cluster': 'Q4373',

@@ -40,6 +40,7 @@ import { rejectedFlag } from './static-pods/flags.js'
 import { inspectOutputs } from './static-pods/inspect.js'
 import { editsOfOthers } from './static-pods/others.js'
 import { completeRestart, restartStaticPods } from './static-pods/restart.js'
+import { requireStartable } from './static-pods/startable.js'
 import { formerPatches, removeUnusedParts } from './static-pods/unused.js'
 import type { Seen, StepWork } from './step.js'
 
@@ -168,6 +169,7 @@ const restart = async (ctx: StepContext, machine: string, facts: MachineFacts, s
     ctx.emit({ type: 'note', level: 'warning', text: `the restart by an earlier command failed (${code}): ${data.reason}`, machine })
   }
   const outputs = await inspectOutputs(ctx, machine, facts.files[stamp.file.path] === stamp.digest)
+  await requireStartable(target, outputs)
   await setAsideFiles(
     ctx,
     machine,

@@ -74,4 +74,12 @@ whose data was used. These writes are missing in the cluster, and cannot be merg
 To read them, start etcd with a copy of the folder and --force-new-cluster on another computer.`,
     exit: 1,
   },
+  'Q4358 restart-not-survived': {
+    title: 'Control plane would not start again',
+    message: 'its static pods were not restarted, because they would not start again: {reason}',
+    remedy: 'repair that on {machine}, then run the same command again',
+    explain: `A running program has read its files when it started, so it works without them. A restart would end that, with the new manifests
+and with the previous ones. quorate explain Q5954 names the usual repairs.`,
+    exit: 1,
+  },
 } satisfies CodeEntries
