@@ -6,6 +6,7 @@ import { parseVersion } from '../config/versions.js'
 import { hasMetrics } from '../features/metrics/model.js'
 import { type Cluster, etcdMachines, type MachineSpec } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
+import { afterDisksOf } from './disks.js'
 import { environmentLines, goEnvironment } from './environment.js'
 import { asEtcdField } from './etcd-flags.js'
 import type { RenderOptions } from './options.js'
@@ -149,6 +150,7 @@ export const renderEtcdUnit = (
 Description=etcd member
 Wants=${[...first, ...timers].join(' ')}
 After=network.target ${first.join(' ')}
+${afterDisksOf(`${etcdDataDir}/member/wal`)}
 StartLimitIntervalSec=0
 
 [Service]

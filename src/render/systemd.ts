@@ -2,6 +2,7 @@ import { wholeSeconds } from '../base/duration.js'
 import { libexec, type ManagedFile } from '../model/managed-file.js'
 import type { Timing } from '../model/timing.js'
 import { apiSocketUse } from './api-socket.js'
+import { afterDisksOf } from './disks.js'
 import { environmentLines, goEnvironment } from './environment.js'
 import type { RenderOptions } from './options.js'
 
@@ -29,6 +30,7 @@ export const renderKubeletUnit = (timing: Timing, options: RenderOptions, more: 
 Description=kubelet, the agent of Kubernetes on this node
 Wants=${['containerd.service', 'quorate-network.service', ...more].join(' ')}
 After=containerd.service quorate-network.service
+${afterDisksOf('/var/lib/kubelet', '/var/lib/containerd', '/var/lib/etcd/member/wal')}
 StartLimitIntervalSec=0
 
 [Service]

@@ -4,7 +4,8 @@ import { clusters } from '../lab/clusters.js'
 
 const name = 't-truth'
 const { write, run, ok, kubectl, ssh } = clusters(name)
-const file = write(name, initText({ name, controlPlanes: 1, workers: 2, balancers: 2, zones: 1 }))
+const text = initText({ name, controlPlanes: 1, workers: 2, balancers: 2, zones: 1 })
+const file = write(name, text)
 
 /** The evidence of the checks that do not pass, by id. */
 const failures = async () => {
@@ -46,11 +47,49 @@ describe('check', () => {
     await ssh(file, 'w-1', 'mountpoint /opt/cni && umount /opt/cni')
   })
 
+  it('prevents the restart of an API server that would not start again', async () => {
+    const certificate = '/etc/kubernetes/pki/login.crt'
+    const restore = () => ssh(file, 'cp-1', `cp /etc/kubernetes/pki/ca.crt ${certificate}`)
+    const withTtl = (ttl: string): string => {
+      const apiServer = { 'tls-sni-cert-key': `${certificate},/etc/kubernetes/pki/ca.key:login.example`, 'event-ttl': ttl }
+      return write(name, text.replace(/^spec:\n/m, `$&  controlPlane: ${JSON.stringify({ extraArgs: { apiServer } })}\n`))
+    }
+    await restore()
+    await ok(['up', withTtl('1h')])
+    const running = await ssh(file, 'cp-1', `rm ${certificate}; pidof kube-apiserver`)
+    expect((await failures())['machines/startup']).toContain('login.crt is missing')
+    expect((await run(['up', withTtl('2h')])).err).toMatch(/Q4358.*login\.crt/s)
+    await restore()
+    const state = '/var/lib/kubelet/cpu_manager_state'
+    await ssh(file, 'cp-1', `sed -i.before s/none/static/g ${state}`)
+    expect((await run(['up', file])).err).toMatch(/Q4358.*cpu_manager_state/s)
+    expect(await ssh(file, 'cp-1', `mv ${state}.before ${state}; pidof kube-apiserver`)).toBe(running)
+    await ok(['up', file])
+    expect(await ssh(file, 'cp-1', 'pgrep -a kube-apiserver')).toContain('--event-ttl=2h')
+  })
+
+  it('passes with a disk that has the option nofail, because the kubelet waits for it', async () => {
+    const slow = '[Unit]\\nDefaultDependencies=no\\n[Service]\\nType=oneshot\\nExecStart=sleep 3\\n'
+    const disk =
+      '[Unit]\\nRequires=slow.service\\nAfter=slow.service\\n[Mount]\\nWhat=none\\nWhere=/var/lib/etcd\\nType=tmpfs\\nOptions=nofail\\n'
+    const startOf = (unit: string): string => `$(systemctl show -P ActiveEnterTimestampMonotonic ${unit})`
+    // One transaction, as during a boot.
+    const script = `set -e; printf '${slow}' > /run/systemd/system/slow.service
+      printf '${disk}' > /run/systemd/system/var-lib-etcd.mount
+      systemctl stop kubelet; umount /var/lib/etcd; systemctl daemon-reload; systemctl start var-lib-etcd.mount kubelet.service
+      echo $((${startOf('kubelet.service')} - ${startOf('var-lib-etcd.mount')}))`
+    expect(Number(await ssh(file, 'w-2', script))).toBeGreaterThan(0)
+    await expect.poll(failures, patiently).toEqual({})
+  })
+
   it('passes after what an owner may do', async () => {
     await kubectl(file, 'create', 'quota', 'none', '-n', 'quorate-system', '--hard=pods=0')
     await kubectl(file, 'scale', 'deployment/coredns', '-n', 'kube-system', '--replicas=1')
-    await kubectl(file, 'cordon', 'w-1')
     await kubectl(file, 'taint', 'node', 'w-2', 'dedicated=db:NoExecute')
+    // CoreDNS runs only on workers.
+    const nodesOfDns = ['get', 'pods', '-n', 'kube-system', '-l', 'k8s-app=kube-dns', '-o', 'jsonpath={..nodeName}']
+    await expect.poll(async () => (await kubectl(file, ...nodesOfDns)).out, patiently).toBe('w-1')
+    await kubectl(file, 'cordon', 'w-1')
     await kubectl(file, 'delete', 'pods', '--all', '-n', 'quorate-system')
     await expect.poll(failures, patiently).toEqual({})
     expect((await ok(['check', file])).out).toMatch(/note: a policy refuses the test pod of w-1: exceeded quota/)
