@@ -1,4 +1,5 @@
 import { X509Certificate } from 'node:crypto'
+import { basename } from 'node:path/posix'
 import { reasonOf } from '../base/reason.js'
 import type { Endpoint } from '../client/connection.js'
 import { type HttpAnswer, HttpClient, type HttpRequest } from '../client/http.js'
@@ -24,6 +25,11 @@ const system = 'namespaces/kube-system'
 const configMapPaths = [
   ...['kubeadm-config', 'kubelet-config', 'kube-proxy', 'coredns', 'cilium-config'].map((name) => `${system}/configmaps/${name}`),
   'namespaces/kube-public/configmaps/cluster-info',
+]
+
+const pluginPolicyPaths = [
+  ...['networkpolicies', 'globalnetworkpolicies'].map((name) => `crd.projectcalico.org/v1/${name}`),
+  ...['ciliumnetworkpolicies', 'ciliumclusterwidenetworkpolicies'].map((name) => `cilium.io/v2/${name}`),
 ]
 
 const plain = ({ metadata, ...object }: SurveyedObject): SurveyedObject => {
@@ -64,6 +70,13 @@ export const surveyApi = async (
       if (status !== 404) refused.set(reason, [...(refused.get(reason) ?? []), what])
       return undefined
     })
+  // A login is refused before the server looks for the kind, so only kinds that exist are asked for.
+  const pluginPolicies = async (): Promise<SurveyedObject[]> => {
+    const groups: { name: string }[] = (await get('/apis')).groups ?? []
+    const served = pluginPolicyPaths.filter((path) => groups.some(({ name }) => path.startsWith(`${name}/`)))
+    const lists = await Promise.all(served.map((path) => attempt(`${basename(path)} of the network plugin`, list(`/apis/${path}`))))
+    return lists.flatMap((found) => found ?? [])
+  }
   try {
     const { gitVersion } = await get('/version')
     const raw = http.peerCertificate?.raw
@@ -71,7 +84,7 @@ export const surveyApi = async (
     const slice = get('/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes').catch(async () =>
       asSlice(await get('/api/v1/namespaces/default/endpoints/kubernetes')),
     )
-    const [nodes, pods, daemonSets, deployments, services, networkPolicies, disruptionBudgets, kubernetes, apiServers, ...maps] =
+    const [nodes, pods, daemonSets, deployments, services, networkPolicies, ofPlugin, disruptionBudgets, kubernetes, apiServers, ...maps] =
       await Promise.all([
         attempt('nodes', list('/api/v1/nodes')),
         attempt('pods of kube-system', list(`/api/v1/${system}/pods`)),
@@ -79,6 +92,7 @@ export const surveyApi = async (
         attempt('Deployments of kube-system', list(`/apis/apps/v1/${system}/deployments`)),
         attempt('Services of kube-system', list(`/api/v1/${system}/services`)),
         attempt('NetworkPolicies', list('/apis/networking.k8s.io/v1/networkpolicies')),
+        attempt('policies of the network plugin', pluginPolicies()),
         attempt('PodDisruptionBudgets of kube-system', list(`/apis/policy/v1/${system}/poddisruptionbudgets`)),
         attempt('the Service kubernetes', get('/api/v1/namespaces/default/services/kubernetes').then(plain)),
         attempt('the addresses of the API servers', slice.then(addressesIn)),
@@ -92,6 +106,7 @@ export const surveyApi = async (
       deployments,
       services: services && [...services, ...(kubernetes ? [kubernetes] : [])],
       networkPolicies,
+      pluginPolicies: ofPlugin,
       disruptionBudgets,
       apiServers,
     }

@@ -149,6 +149,8 @@ export interface SurveyedApi {
   services?: SurveyedObject[]
   /** In all namespaces. */
   networkPolicies?: SurveyedObject[]
+  /** The network policies in the own kinds of Calico and Cilium. */
+  pluginPolicies?: SurveyedObject[]
   /** In kube-system. */
   disruptionBudgets?: SurveyedObject[]
   /** The addresses behind the Service default/kubernetes, as ADDRESS:PORT. */

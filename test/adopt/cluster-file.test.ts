@@ -332,6 +332,16 @@ describe('load balancers with keepalived', () => {
     expect(adopted(survey).spec.keep.podsBypassBalancer).toBe(bypasses)
   })
 
+  it.each([
+    [{ spec: { egress: [{ toEntities: ['remote-node'] }] } }, true],
+    [{ specs: [{ ingress: [] }, { egress: [] }] }, true],
+    [{ spec: { ingress: [{ action: 'Allow' }] } }, undefined],
+  ])('get no requests of pods if a policy of the network plugin has rules for egress: %j', (policy, bypasses) => {
+    const survey = withBalancers(['lb-1', 'lb-2'])
+    survey.api.pluginPolicies = [{ metadata: { name: 'api' }, ...policy }]
+    expect(adopted(survey).spec.keep.podsBypassBalancer).toBe(bypasses)
+  })
+
   it('are refused if others may exist, or if they serve something else, unless they stay', () => {
     expect(refusals(withBalancers(['lb-1']))).toEqual(['-: further load balancers than lb-1 may share the virtual IP'])
     const shared = withBalancers(['lb-1', 'lb-2'], 'listen shop\n bind *:80\n server w-1 10.99.0.31:30080\n')

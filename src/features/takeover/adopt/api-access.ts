@@ -29,13 +29,19 @@ const policiesInTheWay = (draft: Draft, { address = '', port = apiServerPort }: 
   })
 }
 
+/** Policies of Calico and Cilium that limit where pods connect to. quorate does not interpret their selectors, sets and entities. */
+const unreadPolicies = ({ survey }: Draft): string[] =>
+  (survey.api?.pluginPolicies ?? []).flatMap(({ metadata: { namespace, name }, spec, specs = [] }) =>
+    [spec, ...specs].some((rules) => rules?.egress || rules?.egressDeny) ? [namespace ? `${namespace}/${name}` : name] : [],
+  )
+
 /**
  * Whether pods must continue to reach the API servers directly. Of the owner's load balancer, quorate does not know whether it is redundant,
  * keeps idle connections, or lets a control plane reach itself.
  */
 export const podsBypassBalancer = (draft: Draft, { balancer, endpoint }: Entry): boolean => {
   if (hostsWith(draft, 'control-plane').length === 1) {
-    const names = policiesInTheWay(draft, {})
+    const names = [...policiesInTheWay(draft, {}), ...unreadPolicies(draft)]
     if (names.length > 0)
       draft.notes.push(`Before you add control planes, allow the new endpoint in the NetworkPolicies ${names.join(', ')}.`)
     return balancer === 'external'
@@ -44,5 +50,10 @@ export const podsBypassBalancer = (draft: Draft, { balancer, endpoint }: Entry):
   const names = policiesInTheWay(draft, endpoint)
   if (names.length > 0)
     draft.notes.push(`Pods do not use the virtual IP, because the NetworkPolicies ${names.join(', ')} allow only the API servers.`)
-  return names.length > 0
+  const unread = unreadPolicies(draft)
+  if (unread.length > 0)
+    draft.notes.push(
+      `Pods do not use the virtual IP, because the policies ${unread.join(', ')} may forbid it. If they allow it, remove keep.podsBypassBalancer.`,
+    )
+  return names.length + unread.length > 0
 }
