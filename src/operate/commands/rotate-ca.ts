@@ -1,6 +1,7 @@
 import { createPublicKey, X509Certificate } from 'node:crypto'
 import { pause } from '../../base/clock.js'
 import type { CheckResult } from '../../model/check.js'
+import { controlPlanes } from '../../model/cluster.js'
 import type { ClientFigures } from '../../model/event.js'
 import { type Problem, problem, problemError } from '../../model/problem.js'
 import { type CertificateFile, certificateFilesOn } from '../../observe/certificate-files.js'
@@ -98,6 +99,17 @@ const unknownNodes = async ({ cluster, connections }: Session): Promise<Problem[
   return [problem('authorities-not-replaceable', { cluster: cluster.name, reason })]
 }
 
+/** quorate does not issue kubeadm's super-admin.conf again, so a static pod that uses it would lose the API. That is often kube-vip. */
+const usersOfSuperAdmin = async ({ cluster, fleet }: Session): Promise<Problem[]> => {
+  const found = controlPlanes(cluster).map(async ({ name }) => {
+    const { stdout } = await fleet.machine(name).sh("grep -ls '^[^#]*/etc/kubernetes/super-admin.conf' /etc/kubernetes/manifests/* || true")
+    const manifests = stdout.trim().split('\n').join(', ')
+    const reason = `${manifests} on ${name} uses super-admin.conf, which would stop working. Change it to admin.conf first`
+    return manifests ? [problem('authorities-not-replaceable', { cluster: cluster.name, reason })] : []
+  })
+  return (await Promise.all(found)).flat()
+}
+
 /** Paths of the certificates that one of the former authorities signed. Its own certificate may be the first of those that a machine trusts. */
 export const signedByFormer = (files: readonly CertificateFile[], rotation: Rotation): string[] => {
   const keys = Object.values(rotation).flatMap((former) => former.map((one) => createPublicKey(one)))
@@ -159,7 +171,9 @@ export const rotateAuthorities = async (
   await requireRunning(target, 'certs rotate-ca NAME')
   const examine = async ({ baseline, session }: Context): Promise<Problem[]> => {
     if (continues) return baseline.absent.map((name) => asProblem(baseline.unanswered.get(name), name))
-    return baseline.checks.length > 0 && failuresOf(baseline).length === 0 ? unknownNodes(await session()) : []
+    if (baseline.checks.length === 0 || failuresOf(baseline).length > 0) return []
+    const open = await session()
+    return [...(await unknownNodes(open)), ...(authorities.includes('kubernetes') ? await usersOfSuperAdmin(open) : [])]
   }
   let tokensInUse: TokensInUse | undefined
   const isUnused = async ({ options: locked }: Context): Promise<boolean> => {
