@@ -9,6 +9,8 @@ import { lockedBy, parseOwner, thisProcess } from './lock-owner.js'
 export interface HostLock {
   /** Throws host-lock-lost if another operator has the lock, or may have it. */
   check(): void
+  /** Runs work that reboots a host. If no other host has the lock, its silence meanwhile is no loss: nobody else can take the lock there either. */
+  whileRebooting<T>(host: string, work: () => Promise<T>): Promise<T>
   release(): Promise<void>
 }
 
@@ -62,6 +64,7 @@ export const takeHostLock = async (hosts: readonly Machine[], options: HostLockO
   const kept = answers.some(isMine) ? keepFresh(() => ask('refresh'), staleMs, options.onLost) : undefined
   return {
     check: () => kept?.check(),
+    whileRebooting: (host, work) => (kept && responding.every(({ name }) => name === host) ? kept.unconfirmed(work) : work()),
     release: async () => {
       await kept?.stop()
       await ask('release')
@@ -89,8 +92,9 @@ const keepFresh = (
   refresh: () => Promise<Answer[]>,
   staleMs: number,
   onLost: (reason: ProblemError) => void = () => {},
-): { check(): void; stop(): Promise<void> } => {
+): { check(): void; unconfirmed<T>(work: () => Promise<T>): Promise<T>; stop(): Promise<void> } => {
   let confirmedMs = Date.now()
+  let excusedUntilMs = 0
   let asking: Promise<Answer[]> | undefined
   let lost: ProblemError | undefined
   const lose = (reason: string): void => {
@@ -101,7 +105,7 @@ const keepFresh = (
   }
   const checkAge = (): void => {
     const ageMs = Date.now() - confirmedMs
-    if (ageMs >= staleMs) lose(`no host confirmed it for ${Math.round(ageMs / 1000)} s`)
+    if (ageMs >= staleMs && Date.now() >= excusedUntilMs) lose(`no host confirmed it for ${Math.round(ageMs / 1000)} s`)
   }
   const look = async (): Promise<void> => {
     checkAge()
@@ -123,6 +127,13 @@ const keepFresh = (
     check: () => {
       checkAge()
       if (lost) throw lost
+    },
+    unconfirmed: (work) => {
+      excusedUntilMs = Number.POSITIVE_INFINITY
+      return work().finally(() => {
+        // Time for the next refresh.
+        excusedUntilMs = Date.now() + staleMs / 4
+      })
     },
     // A refresh that ends after the release would lock the hosts again.
     stop: async () => {

@@ -168,6 +168,30 @@ it('is lost if no host has confirmed it for the time that others wait', async ()
   await expect.poll(() => reasons.map((one) => one.problem.code), { timeout: 20_000 }).toEqual(['Q4062'])
 })
 
+it.each([
+  [['a'], []],
+  [['a', 'b'], ['Q4062']],
+])('on the hosts %s, which are silent for long while a reboots, ends with %j', async (names, codes) => {
+  let answers = true
+  const hosts = names.map((name) => ({
+    ...host(name),
+    sh: (...args) => (answers ? host(name).sh(...args) : Promise.reject(new Error('away'))),
+  }))
+  const advance = stopTimeOfDay()
+  const reasons: ProblemError[] = []
+  const lock = await takeHostLock(hosts, { verb: 'machine reboot', path: path(), onLost: (reason) => reasons.push(reason) })
+  const look = () => Promise.resolve().then(lock.check).catch(String)
+  await lock.whileRebooting('a', async () => {
+    answers = false
+    advance(300_000)
+    await look()
+  })
+  await look()
+  expect(reasons.map((one) => one.problem.code)).toEqual(codes)
+  advance(30_000)
+  expect(await look()).toContain('Error')
+})
+
 it('has exactly one owner if two operators start at the same time on several hosts', async () => {
   const at = (name: string, delayMs: number): Machine =>
     ({

@@ -1,5 +1,6 @@
 import type { Emit } from '../../model/event.js'
 import type { Excused } from '../../model/excused.js'
+import type { HostLock } from '../../run/host-lock.js'
 import { reachedAs, type Target, targetOf } from '../access/place.js'
 import type { Session } from '../access/session.js'
 import { openReader } from '../access/target.js'
@@ -12,6 +13,8 @@ import { type Identified, unreachableOf } from './identify.js'
 export interface HostsLocked {
   /** Throws host-lock-lost. Every fleet that changes the hosts calls it before each command. */
   requireLock: () => void
+  /** Absent if no host has a lock. */
+  whileRebooting?: HostLock['whileRebooting']
 }
 
 /** What a command gets from the path. */

@@ -76,7 +76,8 @@ export const onHosts = async <T, O extends VerbOptions>(
     const lock = await takeHostLock(hosts, { verb, computer, onLost: (reason) => stop.abort(reason) })
     if (!mustUndo) fleet.guard?.(lock.check)
     try {
-      return await work({ ...options, signal: AbortSignal.any([options.signal, stop.signal]), requireLock: lock.check })
+      const signal = AbortSignal.any([options.signal, stop.signal])
+      return await work({ ...options, signal, requireLock: lock.check, whileRebooting: lock.whileRebooting })
     } finally {
       fleet.guard?.(() => {})
       await lock.release()

@@ -20,7 +20,7 @@ import { findOperated } from '../access/target.js'
 import { isOnlyWorker } from '../change/baseline.js'
 import { claimsAfterMaintenance, observing } from '../change/claims-work.js'
 import type { Outcome, Proposal } from '../change/command.js'
-import type { Context } from '../change/context.js'
+import type { Context, HostsLocked } from '../change/context.js'
 import { planTree, runTree, type Tree } from '../change/engine.js'
 import { failingFast } from '../change/fail-fast.js'
 import { whileMeasuring } from '../change/measured-change.js'
@@ -44,12 +44,13 @@ export interface Rebooted {
 }
 
 /** `away` receives the interval in which each machine is out of service. */
-const treeOf = (names: readonly string[], reboots: Reboots, claims: StepWork, away: Interval[] = []): Tree => {
+const treeOf = (names: readonly string[], reboots: Reboots, claims: StepWork, away: Interval[] = [], locked?: HostsLocked): Tree => {
   const work = rebootWork(reboots)
   const run: StepWork['run'] = async (ctx, machine) => {
     const time = { label: machine, fromMs: monotonicMs(), toMs: Number.POSITIVE_INFINITY }
     away.push(time)
-    await work.run(ctx, machine)
+    const reboot = (): Promise<void> => work.run(ctx, machine)
+    await (locked?.whileRebooting?.(machine, reboot) ?? reboot())
     time.toMs = monotonicMs()
   }
   return { stages: rebootStages(new Set(names)), work: { 'reboot/machine': { ...work, run }, 'claims/hold': claims } }
@@ -135,7 +136,7 @@ export const rebootMachines = async (file: string | undefined, request: RebootRe
       if (!(await lab.isRunning(name))) await powerOn(lab, name)
     }
     const away: Interval[] = []
-    const tree = treeOf(names, { before, ...(lab ? { powerOn: (name) => start(lab, name) } : {}) }, claims, away)
+    const tree = treeOf(names, { before, ...(lab ? { powerOn: (name) => start(lab, name) } : {}) }, claims, away, context.options)
     const reboot = async (): Promise<void> => {
       await recordReboots(state, requested)
       await runTree(session, tree, plan)
