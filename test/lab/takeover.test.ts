@@ -14,7 +14,10 @@ it('takes over a cluster of kubeadm without a restart of its application', async
   await ok('adopt', 'root@cp-1', '--name', 'shop')
   expect(await apiServer()).toBe(owners)
 
-  await ok('apply', file)
+  const { clients } = JSON.parse(await ok('apply', file, '-o', 'json'))
+  // The API is away while its only server restarts. The proxy of the worker exists only at the end, and no client misses it before.
+  const { requests, failed } = clients.find(({ name }) => name === 'new connection')
+  expect(failed).toBeLessThan(requests / 2)
   expect(await apiServer()).not.toBe(owners)
   await expectUndisturbed()
   await ok('check', file)

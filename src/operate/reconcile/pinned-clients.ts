@@ -12,9 +12,15 @@ export const formerEntry = (before: Cluster | undefined, now: Cluster): MachineS
     ? undefined
     : controlPlanes(now).find(({ address }) => address === before?.endpoint.address)
 
-/** The cluster with the endpoint that its clients have during the change. The new one does not exist at its start. */
-export const asClientsKnow = (before: Cluster | undefined, now: Cluster): Cluster =>
-  before && formerEntry(before, now) ? { ...now, endpoint: before.endpoint } : now
+/**
+ * The cluster with the entry that its clients have during the change. A new endpoint does not exist at its start. Neither do the proxies of nodes that
+ * get them only now, as in a takeover: their new connections go to the endpoint, as with a load balancer of the owner.
+ */
+export const asClientsKnow = (before: Cluster | undefined, now: Cluster, isTakeover = false): Cluster => {
+  const known = before && formerEntry(before, now) ? { ...now, endpoint: before.endpoint } : now
+  const lacksProxies = now.balancer === 'node-local' && (isTakeover || (before !== undefined && before.balancer !== 'node-local'))
+  return lacksProxies ? { ...known, balancer: 'external' } : known
+}
 
 /** Each control plane uses its own API server on purpose. */
 const isLocal = /^\/etc\/kubernetes\/(admin|kubelet|controller-manager|scheduler)\.conf$/

@@ -1,4 +1,5 @@
 import { predictOutages } from '../../config/budget.js'
+import { isUnfinished } from '../../features/takeover/operate/record.js'
 import type { CheckResult } from '../../model/check.js'
 import { type Cluster, controlPlanes, type MachineSpec, sameMachine, withoutMachines } from '../../model/cluster.js'
 import type { ClientFigures } from '../../model/event.js'
@@ -134,8 +135,9 @@ export const runRound = async (
     const work = (): Promise<Built> => buildCluster(session, part, () => changed, { ...intent, kubernetesDigest, plan, settled })
     // A cluster that was never in service has no clients.
     const isMeasured = intent.measure === true && (await session.ctx.inService())
+    const known = asClientsKnow(baseline.files[0], session.cluster, isUnfinished(baseline.takeover))
     const { result: built, clients } = isMeasured
-      ? await whileMeasuringIfServing({ ...session, cluster: asClientsKnow(baseline.files[0], session.cluster) }, lab, work, {
+      ? await whileMeasuringIfServing({ ...session, cluster: known }, lab, work, {
           away: await joining(target, intent),
           probes: options.probes,
         })
