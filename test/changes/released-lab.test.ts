@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdirSync, symlinkSync } from 'node:fs'
+import { mkdtempSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { imageOfProgram } from '../../src/bundle/pins.js'
@@ -20,8 +20,7 @@ const has = (release: string): boolean =>
 
 /** Compiles the release with the packages of this clone. Returns a function that runs it. */
 const buildRelease = (release: string): ((...args: string[]) => unknown) => {
-  const cwd = join(lab.cwd, release)
-  mkdirSync(cwd)
+  const cwd = mkdtempSync(join(lab.cwd, release))
   execFileSync('git', ['archive', '-o', join(cwd, 'source.tar'), release], { cwd: repository, env: gitEnv })
   execFileSync('tar', ['-xf', 'source.tar'], { cwd })
   symlinkSync(join(repository, 'node_modules'), join(cwd, 'node_modules'))
@@ -31,9 +30,10 @@ const buildRelease = (release: string): ((...args: string[]) => unknown) => {
   return (...args) => execFileSync(process.execPath, [join(cwd, 'dist/cli/main.js'), ...args], { env })
 }
 
-it.skipIf(!has('91f987d'))('a running lab of 91f987d is taken over without a failed request', async () => {
+it.for(['91f987d', 'feb05c69'])('a running lab of %s is taken over without a failed request', async (release, { skip }) => {
+  skip(!has(release))
   const file = lab.write(name, initText({ name, controlPlanes: 3, workers: 1, balancers: 0, zones: 3 }))
-  buildRelease('91f987d')('up', file, '--source', 'modules')
+  buildRelease(release)('up', file, '--source', 'modules')
   await lab.ok(['bundle', 'build', '--source', 'modules'])
 
   const programs = () => lab.ssh(file, 'w-1', 'stat -c %i /usr/local/bin/*')
@@ -85,7 +85,7 @@ it.skipIf(!has('feb05c69'))('a hardened lab of feb05c69 keeps its Secrets, edits
 
   const events = eventsIn(journalOf(name, 'lab', lab.state))
   const ups = events.filter(({ verb, type }) => type === 'run.started' && verb === 'up').map(({ run }) => run)
-  // The journal also has the runs of the test before.
+  // The journal also has the runs of the tests before.
   const [first, ...later] = ups.slice(-3)
   const stepsIn = (runs: readonly string[]): string[] => events.flatMap(({ run, step }) => (step && runs.includes(run) ? [step] : []))
   expect(stepsIn([first])).toContain('control-plane/start/cp-1')
