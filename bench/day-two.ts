@@ -67,6 +67,7 @@ const recovered = async (file: string): Promise<void> => {
 }
 
 await withScratch('day-two', async ({ withCluster }) => {
+  for (const version of knownVersions.slice(-2)) await measure(['bundle', 'build', version], 3_600_000)
   for (let round = 0; round < rounds; round++)
     await withCluster(text, async (file) => {
       await measure(['up', file, '-o', 'json'])

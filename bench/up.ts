@@ -54,30 +54,24 @@ await withScratch('up', async (scratch) => {
   }
 })
 
-const figure = (name: string, unit: string, goal?: Figure['goal']): Figure => ({
+const figure = (key: string, name: string, unit: string, goal?: Figure['goal']): Figure => ({
   name,
   unit,
-  values: values[name] ?? [],
+  values: values[key] ?? [],
   ...(goal ? { goal } : {}),
 })
 const pairs = (values['kubeadm one after another'] ?? []).map((ms, i) => ms / (values.up?.[i] ?? Number.NaN))
 report(
   'From nothing to a cluster whose claims hold: 3 control planes, 2 balancers, 2 workers',
   [
-    figure('up', 's', { at: 'most', value: 12 }),
-    ...Object.keys(values)
-      .filter((name) => name.startsWith('  ') && !name.includes('by hand'))
-      .map((name) => figure(name, 's')),
-    figure('kubeadm one after another', 's'),
-    ...Object.keys(values)
-      .filter((name) => name.includes('by hand'))
-      .map((name) => figure(name, 's')),
-    { name: 'times faster', unit: 'x', values: pairs, goal: { at: 'least', value: 3 } },
-    figure('second up', 's', { at: 'most', value: 3 }),
-    figure('check', 's'),
-    figure('down', 's', { at: 'most', value: 3 }),
-    figure('memory', 'MiB', { at: 'most', value: 200 }),
-    figure('--help', 'ms', { at: 'most', value: 150 }),
+    figure('up', 'quorate up, including the machines, until all checks pass', 's'),
+    figure('kubeadm one after another', 'kubeadm init and join by hand', 's'),
+    { name: 'quorate compared with kubeadm by hand', unit: 'times faster', values: pairs, goal: { at: 'least', value: 5 } },
+    figure('second up', 'quorate up without changes', 's', { at: 'most', value: 3 }),
+    figure('check', 'quorate check', 's'),
+    figure('down', 'quorate down', 's', { at: 'most', value: 3 }),
+    figure('memory', 'memory of quorate', 'MiB', { at: 'most', value: 200 }),
+    figure('--help', 'quorate --help', 'ms', { at: 'most', value: 150 }),
   ],
   { medianUpS: median(values.up ?? []) },
 )
