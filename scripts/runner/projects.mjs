@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs'
 
 /** Folders of test/ whose tests create machines. Each is a project. */
-export const machineProjects = ['in-use', 'lab', 'changes', 'vm', 'vm-drill', 'whole-drill', 'years']
+export const machineProjects = ['in-use', 'lab', 'changes', 'vm', 'vm-drill', 'whole-drill', 'years', 'known-problems']
 
 /** The project of a file, by its path from the root of the clone. */
 export const projectOf = (file) => {

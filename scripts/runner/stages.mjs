@@ -65,6 +65,7 @@ export const stages = [
   { name: 'whole-drill', owns: of('whole-drill'), minutes: 90, needs: ['tools', 'bundle'], machines: true },
   { name: 'years', owns: (file) => of('years')(file) && file !== operatorsFile, minutes: 90, needs: ['bundle'], machines: true },
   { name: 'operators', owns: (file) => file === operatorsFile, minutes: 90, needs: ['bundle', 'old-bundle'], machines: true },
+  { name: 'known-problems', owns: of('known-problems'), minutes: 40, needs: ['tools', 'bundle'], machines: true },
   { name: 's3-server', command: prepared('s3-server'), minutes: 30 },
   { name: 's3', owns: of('s3'), minutes: 10, needs: ['build', 's3-server'], alone: true },
 ]
@@ -77,5 +78,5 @@ export const sets = {
   fixed,
   ci: ['in-use', 'test/changes/unpinned-versions.test.ts'],
   all: [...fixed, 'debian', 'in-use', 'lab', 'upgrade', 'changes'],
-  long: ['vm', 'vm-drill', 'whole-drill', 'years', 'operators', 's3'],
+  long: ['vm', 'vm-drill', 'whole-drill', 'years', 'operators', 'known-problems', 's3'],
 }

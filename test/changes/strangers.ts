@@ -4,10 +4,12 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { TestAuthority } from '../client/support/certificates.js'
 
-/** Starts a program that is not quorate's in a lab's network namespace. It ends with the namespace. */
-const inside = (namespace: string, log: string, argv: readonly string[]): void => {
+/** Starts a program that is not quorate's in a lab's network namespace. It ends with the namespace. Returns its process ID. */
+const inside = (namespace: string, log: string, argv: readonly string[]): number => {
   const out = openSync(log, 'a')
-  spawn('nsenter', [`--net=/run/netns/${namespace}`, ...argv], { detached: true, stdio: ['ignore', out, out] }).unref()
+  const child = spawn('nsenter', [`--net=/run/netns/${namespace}`, ...argv], { detached: true, stdio: ['ignore', out, out] })
+  child.unref()
+  return child.pid
 }
 
 const giveAddress = (namespace: string, address: string): void => {
@@ -24,7 +26,8 @@ export interface UserEtcd {
   caFile: string
   certFile: string
   keyFile: string
-  start(namespace: string): void
+  /** Returns the process IDs. */
+  start(namespace: string): number[]
 }
 
 /**
@@ -46,11 +49,11 @@ export const userEtcd = async (dir: string, binary: string, addresses: readonly 
     caFile: ca,
     certFile: file('client.crt', client.cert),
     keyFile: file('client.key', client.key),
-    start: (namespace) => {
-      for (const [i, address] of addresses.entries()) {
+    start: (namespace) =>
+      addresses.map((address, i) => {
         giveAddress(namespace, address)
         const [own, peer] = [`https://${address}:2379`, `https://${address}:2380`]
-        inside(namespace, join(dir, `e${i}.log`), [
+        return inside(namespace, join(dir, `e${i}.log`), [
           ...[binary, '--name', `e${i}`, '--data-dir', join(dir, `e${i}`), '--initial-cluster', list, '--initial-cluster-token', dir],
           ...[
             '--listen-client-urls',
@@ -65,7 +68,6 @@ export const userEtcd = async (dir: string, binary: string, addresses: readonly 
           ...['--client-cert-auth', '--trusted-ca-file', ca, '--cert-file', cert, '--key-file', key],
           ...['--peer-client-cert-auth', '--peer-trusted-ca-file', ca, '--peer-cert-file', cert, '--peer-key-file', key],
         ])
-      }
-    },
+      }),
   }
 }

@@ -115,6 +115,13 @@ describe.skipIf(!binary)('a lock that is a key of a real etcd', () => {
     expect(steps.indexOf('free')).toBeGreaterThan(steps.indexOf('released'))
   })
 
+  it('is taken at once by an elector that starts after its key was deleted, with a greater token', async () => {
+    const first = await taken(await lock('unknown'))
+    await etcd.client(0).txn({ compare: [], success: [{ remove: '/test/unknown' }] })
+    const second = await taken(await lock('unknown'))
+    expect(BigInt(second.token)).toBeGreaterThan(BigInt(first.token))
+  })
+
   it('is renewed through another member if one does not respond', async () => {
     const proxies = await Promise.all(etcd.members.map((member) => CuttableProxy.to(member.clientPort)))
     const a = await lock('silent', { ports: proxies.map(({ port }) => port) })

@@ -170,6 +170,14 @@ describe.skipIf(!mayUnshare() || !bin)('containerd on a host', () => {
     ])
   })
 
+  it('without spec.registries, reads /etc/containerd/certs.d only if the owner names that folder', async () => {
+    const owner = { '/etc/containerd/certs.d/open.test:5002/hosts.toml': "server = 'http://open.test:5002'\n" }
+    const config = "version = 3\n[plugins.'io.containerd.cri.v1.images'.registry]\nconfig_path = '/etc/containerd/certs.d'\n"
+    const steps = 'pull open.test:5002/web:1'
+    expect(await onHost({}, steps, owner)).toEqual([expect.stringContaining('HTTP response to HTTPS client')])
+    expect(await onHost({}, steps, { ...owner, '/etc/containerd/config.toml': config })).toEqual(['pulled open.test:5002/web:1'])
+  })
+
   it('pulls through the proxy, except from machines and from the hosts in noProxy', async () => {
     const registries = { 'private.test:5000': own, 'open.test:5002': { plainHttp: true }, '10.99.0.11:5002': { plainHttp: true } }
     const proxy = { url: 'http://10.99.0.11:3128', username: 'puller', password: { env: 'PROXY_PASSWORD' }, noProxy: ['open.test'] }
