@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { surveyKubeconfig } from '../../src/discover/survey-kubeconfig.js'
 import { askEtcd } from '../../src/discover/survey-servers.js'
 import { doctor } from '../../src/operate/commands/doctor.js'
@@ -61,6 +61,22 @@ describe.skipIf(!etcd || !binary)('a live cluster', () => {
     // The authority of the test lasts a day.
     expect(findings).toMatchObject([{ rule: 'cluster/certificate-ends' }, { rule: 'cluster/dns-on-one-node', host: 'a' }])
     expect(unexamined).toEqual([{ what: 'the hosts', reason: expect.stringContaining('--ssh') }])
+  })
+
+  it('shows the policies of a network plugin that has only some of its kinds', async () => {
+    const names = { kind: 'CiliumClusterwideNetworkPolicy', plural: 'ciliumclusterwidenetworkpolicies' }
+    const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } }
+    await server.client.create({
+      apiVersion: 'apiextensions.k8s.io/v1',
+      kind: 'CustomResourceDefinition',
+      metadata: { name: `${names.plural}.cilium.io` },
+      spec: { group: 'cilium.io', names, scope: 'Cluster', versions: [{ name: 'v2', served: true, storage: true, schema }] },
+    })
+    const policy = { apiVersion: 'cilium.io/v2', kind: names.kind, metadata: { name: 'api' }, spec: { egress: [] } }
+    await vi.waitFor(() => server.client.create(policy), { timeout: 60_000, interval: 200 })
+    await expect
+      .poll(() => surveyKubeconfig(kubeconfigOf({ token: 'admin-token' })))
+      .toMatchObject({ api: { pluginPolicies: [policy] }, unexamined: [] })
   })
 
   it('names what a login may not read', async () => {

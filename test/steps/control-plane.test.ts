@@ -42,9 +42,21 @@ const restarted = async (change: Partial<Cluster> = {}): Promise<string[]> => {
 }
 
 it('an API server beside a new etcd member is awaited when the member has a vote, because it answers no requests before', async () => {
-  expect(await restarted()).toEqual(['await-restart', 'promote m3', 'await-api-server', 'reload-kubeconfigs', 'remove-unused-parts'])
+  expect(await restarted()).toEqual([
+    'startable',
+    'await-restart',
+    'promote m3',
+    'await-api-server',
+    'reload-kubeconfigs',
+    'remove-unused-parts',
+  ])
   // While etcd moves, the API server uses other members.
-  expect(await restarted({ etcd: { usedFrom: 'external-etcd' } })).toEqual(['await-restart', 'reload-kubeconfigs', 'remove-unused-parts'])
+  expect(await restarted({ etcd: { usedFrom: 'external-etcd' } })).toEqual([
+    'startable',
+    'await-restart',
+    'reload-kubeconfigs',
+    'remove-unused-parts',
+  ])
 })
 
 const api = manifestOf('kube-apiserver')
