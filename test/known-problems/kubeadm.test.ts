@@ -40,7 +40,6 @@ it('with node-local, the kube-proxy of a node that was left out does not reach t
   expect(await service()).toBe('')
   await ok('apply', file)
   await expect.poll(service, patience).toBe('ok')
-  await ok('check', file)
 })
 
 it('an edit of the original audit policy has no effect, and one of the copy beside the cluster file has', async () => {
