@@ -64,7 +64,7 @@ const pairs = (values['kubeadm one after another'] ?? []).map((ms, i) => ms / (v
 report(
   'From nothing to a cluster whose claims hold: 3 control planes, 2 balancers, 2 workers',
   [
-    figure('up', 'quorate up, including the machines, until all checks pass', 's'),
+    figure('up', 'quorate up, including the machines, until all checks pass', 's', { at: 'most', value: 12 }),
     figure('kubeadm one after another', 'kubeadm init and join by hand', 's'),
     { name: 'quorate compared with kubeadm by hand', unit: 'times faster', values: pairs, goal: { at: 'least', value: 5 } },
     figure('second up', 'quorate up without changes', 's', { at: 'most', value: 3 }),
