@@ -13,11 +13,10 @@ import { documents, patience } from './support.js'
 const owner = ownersCluster('pair', 't-known-kubeadm', bundled)
 const { ok, run, sh, cwd } = owner
 const file = join(cwd, 'shop.yaml')
-const edit = (change): string => {
+const edit = (change): void => {
   const cluster = parse(readFileSync(file, 'utf8'))
   change(cluster.spec)
   writeFileSync(file, stringify(cluster))
-  return file
 }
 const kubectl = (words: string): Promise<string> => sh('cp-1', `kubectl --kubeconfig /etc/kubernetes/admin.conf ${words}`)
 const proxyOfWorker = (field: string) =>
