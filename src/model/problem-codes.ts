@@ -287,6 +287,7 @@ export const problemCodes = {
   'kubelets-too-old': 'Q4165',
   'packages-not-updated': 'Q4170',
   'coredns-not-updated': 'Q4171',
+  'kube-proxy-not-running': 'Q4172',
   'operating-system-unsupported': 'Q4201',
   'processor-type-differs': 'Q4202',
   'kernel-too-old': 'Q4203',

@@ -6,13 +6,15 @@ import { manifestObjects } from '../config/manifest.js'
 import { askApiServer } from '../drain/access.js'
 import { makeMemberlistKey } from '../features/addons/steps/memberlist-key.js'
 import { poolLosses } from '../features/addons/steps/pool-losses.js'
+import { hasKubeProxy } from '../model/node.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { clusterObjects } from '../render/addons.js'
 import { corednsObjects } from '../render/coredns.js'
 import { authorityAnnotation } from '../render/files-annotation.js'
 import { askApi, requireApi } from './ask-api.js'
 import type { StepContext } from './context.js'
-import { declareReviewed, type ObjectSet, reviewObjects, seenOf } from './edits/managed-objects.js'
+import { declareReviewed, type ObjectReview, type ObjectSet, reviewObjects, seenOf } from './edits/managed-objects.js'
+import { awaitKubeProxy } from './kube-proxy-first.js'
 import type { StepWork } from './step.js'
 
 /** Objects in the manifest of the user's network plugin. */
@@ -86,6 +88,12 @@ export const clusterSet = (ctx: StepContext): ObjectSet => ({
     (name === 'Deployment kube-system/coredns' && path.includes('.resources.') ? 'spec.dns.resources' : undefined),
 })
 
+/** Declares objects of `clusterSet`. The pods of Deployments are replaced after those of kube-proxy. */
+export const declareClusterObjects = async (ctx: StepContext, reviews: readonly ObjectReview[]): Promise<void> =>
+  declareReviewed(ctx, await requireApi(ctx), clusterSet(ctx).record, reviews, async () => {
+    if (hasKubeProxy(ctx.cluster)) await awaitKubeProxy(ctx, reviews)
+  })
+
 /** kube-proxy, CoreDNS, the probe, and the roles that kubeadm would create. Server-side apply can be repeated. */
 export const declareObjects: StepWork = {
   observe: (ctx) =>
@@ -102,6 +110,6 @@ export const declareObjects: StepWork = {
     const reviews = await askApiServer(ctx, (client) => reviewObjects(ctx, client, set))
     const [loss] = ctx.acceptLoss ? [] : await askApiServer(ctx, (client) => poolLosses(client, reviews))
     if (loss) throw new ProblemError(loss.problem)
-    await declareReviewed(ctx, await requireApi(ctx), set.record, reviews)
+    await declareClusterObjects(ctx, reviews)
   },
 }

@@ -5,10 +5,9 @@ import { askApiServer } from '../drain/access.js'
 import type { Effects } from '../model/plan.js'
 import { problemError } from '../model/problem.js'
 import { corednsObjects } from '../render/coredns.js'
-import { requireApi } from './ask-api.js'
-import { clusterSet } from './cluster.js'
+import { clusterSet, declareClusterObjects } from './cluster.js'
 import type { StepContext } from './context.js'
-import { declareReviewed, type ObjectReview, reviewObjects, seenOf } from './edits/managed-objects.js'
+import { type ObjectReview, reviewObjects, seenOf } from './edits/managed-objects.js'
 import { nameOf } from './edits/object-record.js'
 
 const path = '/apis/apps/v1/namespaces/kube-system/deployments/coredns'
@@ -50,7 +49,7 @@ export const corednsEffects = (ctx: StepContext): Promise<Effects> =>
 /** Declares only CoreDNS, and waits until its Deployment has replaced one pod after another. Throws coredns-not-updated. */
 export const replaceCoredns = async (ctx: StepContext): Promise<void> => {
   const reviews = await askApiServer(ctx, (client) => reviewCoredns(ctx, client))
-  await declareReviewed(ctx, await requireApi(ctx), clusterSet(ctx).record, reviews)
+  await declareClusterObjects(ctx, reviews)
   await until(
     { everyMs: 1000, withinMs: patienceMs, signal: ctx.signal },
     async () => ((await observeCoredns(ctx)).complete ? true : undefined),

@@ -25,19 +25,21 @@ export const declare = async (client: Pick<KubernetesClient, 'apply'>, object: K
 
 /**
  * Declares namespaces and kinds first, because other objects need them, and programs last, when their permissions exist. Objects of each
- * group are declared in parallel.
+ * group are declared in parallel. `beforeDeployments` runs when all else is declared.
  */
 export const declareAll = async (
   client: Pick<KubernetesClient, 'apply'>,
   objects: readonly KubernetesObject[],
   signal?: AbortSignal,
+  beforeDeployments?: () => Promise<void>,
 ): Promise<void> => {
   // One signal ends many calls at once, so Node's warning about a listener leak does not apply.
   const own = signal && AbortSignal.any([signal])
   if (own) setMaxListeners(0, own)
-  const waves = [['Namespace'], ['CustomResourceDefinition'], undefined, ['Deployment', 'DaemonSet']]
+  const waves = [['Namespace'], ['CustomResourceDefinition'], undefined, ['DaemonSet'], ['Deployment']]
   const named = waves.flatMap((kinds) => kinds ?? [])
   for (const kinds of waves) {
+    if (kinds?.includes('Deployment')) await beforeDeployments?.()
     const wave = objects.filter((o) => (kinds ? kinds.includes(o.kind) : !named.includes(o.kind)))
     await Promise.all(wave.map((o) => declare(client, o, own)))
   }

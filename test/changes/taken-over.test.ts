@@ -69,8 +69,12 @@ it('adopt changes nothing on the hosts', async () => {
 it('apply takes it over, also if it is killed, without a restart of the application or two holders of the virtual IP', async () => {
   const stopWatching = watchHolders(on, balancers)
   for (const step of ['takeover/files/', 'takeover/balancers', 'control-plane/start/']) await killedAt(['apply', file], started(step))
-  await ok('apply', file)
+  const { clients } = JSON.parse(await ok('apply', file, '-o', 'json'))
   const holders = stopWatching()
+  // This run replaces the pods of kube-proxy and CoreDNS.
+  const dns = clients.find((client) => client.name === 'DNS')
+  console.log(`DNS: ${dns.failed} of ${dns.requests} queries failed`)
+  expect(dns.failed).toBeLessThan(dns.requests / 100)
   expect(holders[0]).toBe('lb-1')
   expect(holders).not.toContain('lb-1+lb-2')
   await expectUndisturbed()

@@ -128,4 +128,12 @@ answer with the previous version.
 To return to it: quorate kubectl -n kube-system rollout undo deployment coredns`,
     exit: 1,
   },
+  'Q4172 kube-proxy-not-running': {
+    title: 'kube-proxy not running on a ready node',
+    message: 'the pods of CoreDNS were not replaced, because kube-proxy has not become ready on a node for {seconds} s',
+    remedy: 'see why: quorate kubectl -n kube-system describe pods -l k8s-app=kube-proxy. Then run the same command again',
+    explain: `A node without a running kube-proxy keeps its rules for Services, with the addresses of the current pods. If those
+were replaced, DNS would fail on that node. The same applies to the other Deployments that quorate declares.`,
+    exit: 1,
+  },
 } satisfies CodeEntries

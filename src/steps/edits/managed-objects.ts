@@ -144,12 +144,14 @@ export const declareReviewed = async (
   client: Client,
   place: RecordPlace,
   reviews: readonly ObjectReview[],
+  beforeDeployments?: () => Promise<void>,
 ): Promise<void> => {
   await setAsideObjects(ctx, reviews)
   await declareAll(
     client,
     reviews.map(({ applied }) => applied),
     ctx.signal,
+    beforeDeployments,
   )
   // The step may declare only a part of the recorded objects.
   const record = await readRecord(client, place)

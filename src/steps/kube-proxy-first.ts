@@ -1,0 +1,50 @@
+import { until } from '../base/until.js'
+import type { KubernetesClient } from '../client/kubernetes.js'
+import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
+import { type ApiAccess, askApiServer } from '../drain/access.js'
+import { unreadyReason } from '../features/addons/observe.js'
+import { problemError } from '../model/problem.js'
+import { firstMissing } from './as-declared.js'
+import type { ObjectReview } from './edits/managed-objects.js'
+
+interface Workload extends KubernetesObject {
+  spec?: { template?: unknown }
+  status?: { availableReplicas?: number; updatedNumberScheduled?: number; numberUnavailable?: number }
+}
+
+const path = '/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy'
+/** The time for one node, which may have to pull the image. */
+const stallMs = 120_000
+
+const replacesServingPods = (review: Pick<ObjectReview, 'live' | 'applied'>): boolean => {
+  const [live, applied] = [review.live as Workload | undefined, review.applied as Workload]
+  return Boolean(live?.status?.availableReplicas) && firstMissing(live?.spec?.template, applied.spec?.template) !== undefined
+}
+
+/**
+ * Waits for the rollout of kube-proxy, if a Deployment is about to replace pods that serve. A node without a running kube-proxy keeps the addresses
+ * of the previous pods in its rules. A rollout that only waits for nodes that are down is no obstacle. Throws kube-proxy-not-running.
+ */
+export const awaitKubeProxy = async (
+  access: ApiAccess<KubernetesClient>,
+  reviews: readonly Pick<ObjectReview, 'live' | 'applied'>[],
+): Promise<void> => {
+  if (!reviews.some(replacesServingPods)) return
+  const patience = { everyMs: 500, withinMs: stallMs, signal: access.signal, clock: access.clock }
+  let seen: Workload | undefined
+  let updated = -1
+  const look = async (): Promise<'complete' | 'progress' | undefined> => {
+    seen = await askApiServer(access, (client) => client.find<Workload>(path))
+    if (!seen || unreadyReason(seen) === undefined) return 'complete'
+    const before = updated
+    updated = seen.status?.updatedNumberScheduled ?? 0
+    return updated === before ? undefined : 'progress'
+  }
+  let state: string
+  do state = await until<string>(patience, look, () => 'stalled')
+  while (state === 'progress')
+  if (state === 'complete') return
+  const { items } = await askApiServer(access, (client) => client.list<KubernetesObject & Parameters<typeof isReady>[0]>('/api/v1/nodes'))
+  if ((seen?.status?.numberUnavailable ?? 0) > items.filter((node) => !isReady(node)).length)
+    throw problemError('kube-proxy-not-running', { seconds: stallMs / 1000 })
+}
