@@ -1,5 +1,6 @@
 import { createPublicKey, X509Certificate } from 'node:crypto'
 import { pause } from '../../base/clock.js'
+import { guestScript } from '../../machine/guest-script.js'
 import type { CheckResult } from '../../model/check.js'
 import { controlPlanes } from '../../model/cluster.js'
 import type { ClientFigures } from '../../model/event.js'
@@ -102,7 +103,7 @@ const unknownNodes = async ({ cluster, connections }: Session): Promise<Problem[
 /** quorate does not issue kubeadm's super-admin.conf again, so a static pod that uses it would lose the API. That is often kube-vip. */
 const usersOfSuperAdmin = async ({ cluster, fleet }: Session): Promise<Problem[]> => {
   const found = controlPlanes(cluster).map(async ({ name }) => {
-    const { stdout } = await fleet.machine(name).sh("grep -ls '^[^#]*/etc/kubernetes/super-admin.conf' /etc/kubernetes/manifests/* || true")
+    const { stdout } = await fleet.machine(name).sh(guestScript('observe/super-admin.sh'))
     const manifests = stdout.trim().split('\n').join(', ')
     const reason = `${manifests} on ${name} uses super-admin.conf, which would stop working. Change it to admin.conf first`
     return manifests ? [problem('authorities-not-replaceable', { cluster: cluster.name, reason })] : []
