@@ -54,9 +54,11 @@ it('a Job that has deleted itself unseen runs again when its events have expired
   await expect.poll(runs, patience).not.toBe('')
   await expect.poll(() => kubectl('get', 'jobs', '-o', 'name'), patience).toBe('')
   await kubectl('delete', 'events', '--all')
-  expect((await lab.ok(['plan', fileWith()])).out).not.toMatch(/create.*Job/)
   await up(fileWith(manifest(job)))
   expect(await runs()).not.toBe('')
+  await kubectl('delete', 'events', '--all')
+  await up(fileWith())
+  expect(await runs()).toBe('')
 })
 
 it('a node that joins after a built-in add-on was switched off in the file lacks its image', async () => {

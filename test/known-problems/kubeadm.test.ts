@@ -44,9 +44,7 @@ it('with node-local, the kube-proxy of a node that was left out does not reach t
 it('an edit of the original audit policy has no effect, and one of the copy beside the cluster file has', async () => {
   const policy = documents({ apiVersion: 'audit.k8s.io/v1', kind: 'Policy', rules: [{ level: 'None' }] })
   const isLogged = async (word: string): Promise<boolean> => {
-    await kubectl(
-      `-n shop logs ${word} || true; kubectl --kubeconfig /etc/kubernetes/admin.conf get --raw /api/v1/namespaces/shop/pods/${word}/log || sleep 2`,
-    )
+    await kubectl(`get --raw /api/v1/namespaces/shop/pods/${word}/log || sleep 2`)
     return (await sh('cp-1', `grep -l pods/${word} /var/log/kubernetes/*audit*.log || true`)) !== ''
   }
   await put(owner, 'cp-1', { '/etc/kubernetes/audit-policy.yaml': policy })
