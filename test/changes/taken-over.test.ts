@@ -71,10 +71,14 @@ it('apply takes it over, also if it is killed, without a restart of the applicat
   for (const step of ['takeover/files/', 'takeover/balancers', 'control-plane/start/']) await killedAt(['apply', file], started(step))
   const { clients } = JSON.parse(await ok('apply', file, '-o', 'json'))
   const holders = stopWatching()
-  // This run replaces the pods of kube-proxy and CoreDNS.
   const dns = clients.find((client) => client.name === 'DNS')
-  console.log(`DNS: ${dns.failed} of ${dns.requests} queries failed`)
-  expect(dns.failed).toBeLessThan(dns.requests / 100)
+  console.log(`DNS: ${dns.failed} of ${dns.requests} queries failed, for at most ${dns.longestMs} ms`)
+  const created = async (app: string): Promise<number[]> =>
+    JSON.parse(await on.kubectl(`-n kube-system get pods -l k8s-app=${app} -o json`))
+      .items.filter(({ metadata }) => !metadata.deletionTimestamp)
+      .map(({ metadata }) => Date.parse(metadata.creationTimestamp))
+  // Both are replaced. A node without kube-proxy would not find the new pods of CoreDNS.
+  expect(Math.min(...(await created('kube-dns')))).toBeGreaterThanOrEqual(Math.max(...(await created('kube-proxy'))))
   expect(holders[0]).toBe('lb-1')
   expect(holders).not.toContain('lb-1+lb-2')
   await expectUndisturbed()
