@@ -123,7 +123,7 @@ describe('the health gate of an API server', () => {
     await says('accepting connections again')
   })
 
-  it('after a restart of the member, rejects connections until its clients are back, unless no other server is ready', async () => {
+  it('after a restart of the member, rejects connections until its clients are back, unless the API server is new or no other is ready', async () => {
     const [others, forClients] = [
       await otherControlPlanes(),
       createServer((socket) => socket.on('error', () => undefined)).listen(0, '127.0.0.1'),
@@ -132,8 +132,8 @@ describe('the health gate of an API server', () => {
     const { port: clientPort } = forClients.address()
     const clients = [connect(clientPort, '127.0.0.1')]
     onTestFinished(() => void [others.close(), forClients.close(), ...clients.map((one) => one.destroy())])
-    await start(undefined, { ...others.environment, ETCD_CLIENT_PORT: String(clientPort), COUNT_INTERVAL: '0' })
-    const restart = async () => {
+    await start(undefined, { ...others.environment, ETCD_CLIENT_PORT: String(clientPort), COUNT_INTERVAL: '0', START_TIMEOUT: '0' })
+    const restart = async (meanwhile = async () => {}) => {
       await looks(5)
       said = ''
       await end()
@@ -141,6 +141,7 @@ describe('the health gate of an API server', () => {
       const rejected = count(rejecting)
       await vi.waitFor(() => expect(count(rejecting)).toBeGreaterThan(rejected + 4), { timeout: 30_000 })
       clients.pop().resetAndDestroy()
+      await meanwhile()
       await listen(port)
       await looks(4)
     }
@@ -148,6 +149,11 @@ describe('the health gate of an API server', () => {
     expect(said).not.toContain('accepting')
     clients.push(connect(clientPort, '127.0.0.1'))
     await says('accepting connections again')
+    const newServer = createServer()
+    onTestFinished(() => void newServer.close())
+    await restart(async () => void (await once(newServer.listen(Number(others.environment.API_PORT), '127.0.0.9'), 'listening')))
+    expect(said).toContain('accepting')
+    clients.push(connect(clientPort, '127.0.0.1'))
     others.statuses = [500, 500]
     await restart()
     expect(said).toContain('accepting')
