@@ -17,7 +17,6 @@
 #   PROBE_TIMEOUT     seconds without a response until connections are rejected
 #   BUSY_TIMEOUT      the same while etcd waits for a processor or for its disk: slow, but not stuck
 #   COUNT_INTERVAL    optional: seconds between two counts of etcd's clients
-#   START_TIMEOUT     optional: seconds that the connections of a new API server are awaited
 use strict;
 use warnings;
 use IO::Socket::INET;
@@ -29,7 +28,6 @@ my ($api_address, $api_port, $etcd_port, $client_port, $peer_port, $interval, $t
 # The kernel ends a rejection by itself after this time, even if this program has died. Renewed every second.
 my $longest_rejection = '3s';
 my $count_interval = $ENV{COUNT_INTERVAL} // 10;
-my $start_timeout = $ENV{START_TIMEOUT} // 10;
 my $table = 'inet quorate_api_gate';
 my ($etcd, $probe_sent, $response, $waited, $rejected_at) = (undef, 0, '', 0, 0);
 my ($others_asked_at, $others_ready) = (0, 0);
@@ -157,7 +155,7 @@ sub is_stopping {
 
 # An API server has many connections to etcd, and each comes back after its own pause, so /readyz can pass while requests still hang. The
 # pauses grow with the outage (gRPC's connection backoff), which limits how long the missing ones are awaited. An API server that has started
-# meanwhile has no long pauses, and may never open as many connections as the previous one.
+# meanwhile is not awaited: it may need fewer connections than the previous one, and must connect to its own address to become ready.
 my ($counted_at, $failed_at, $awaited_until, @counts) = (0, 0, 0, 0, 0);
 my %counted_listeners;
 sub listeners { return `ss -Htlne sport = :$api_port` =~ /\bino:(\d+)/g }
@@ -165,7 +163,7 @@ sub count_clients { return scalar(my @lines = `ss -Htn state established dst 127
 sub lacks_clients {
   $awaited_until = time + 2 + min(60, 0.75 * (time - $failed_at)) if $failed_at;
   $failed_at = 0;
-  $awaited_until = min($awaited_until, time + $start_timeout) if time < $awaited_until && grep { !$counted_listeners{$_} } listeners();
+  $awaited_until = 0 if time < $awaited_until && grep { !$counted_listeners{$_} } listeners();
   # The lower of two counts, because other clients come and go.
   return 1 if time < $awaited_until && count_clients() < min(@counts) && are_others_ready();
   $awaited_until = 0;

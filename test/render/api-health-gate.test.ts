@@ -132,7 +132,7 @@ describe('the health gate of an API server', () => {
     const { port: clientPort } = forClients.address()
     const clients = [connect(clientPort, '127.0.0.1')]
     onTestFinished(() => void [others.close(), forClients.close(), ...clients.map((one) => one.destroy())])
-    await start(undefined, { ...others.environment, ETCD_CLIENT_PORT: String(clientPort), COUNT_INTERVAL: '0', START_TIMEOUT: '0' })
+    await start(undefined, { ...others.environment, ETCD_CLIENT_PORT: String(clientPort), COUNT_INTERVAL: '0' })
     const restart = async (meanwhile = async () => {}) => {
       await looks(5)
       said = ''
