@@ -1,9 +1,10 @@
 import { until } from '../base/until.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
-import { isReady, type KubernetesObject } from '../client/kubernetes-object.js'
+import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { type ApiAccess, askApiServer } from '../drain/access.js'
 import { unreadyReason } from '../features/addons/observe.js'
 import { problemError } from '../model/problem.js'
+import { nodeFactsOf } from '../observe/objects.js'
 import { firstMissing } from './as-declared.js'
 import type { ObjectReview } from './edits/managed-objects.js'
 
@@ -44,7 +45,7 @@ export const awaitKubeProxy = async (
   do state = await until<string>(patience, look, () => 'stalled')
   while (state === 'progress')
   if (state === 'complete') return
-  const { items } = await askApiServer(access, (client) => client.list<KubernetesObject & Parameters<typeof isReady>[0]>('/api/v1/nodes'))
-  if ((seen?.status?.numberUnavailable ?? 0) > items.filter((node) => !isReady(node)).length)
+  const { items } = await askApiServer(access, (client) => client.list('/api/v1/nodes'))
+  if ((seen?.status?.numberUnavailable ?? 0) > items.filter((node) => !nodeFactsOf(node).ready).length)
     throw problemError('kube-proxy-not-running', { seconds: stallMs / 1000 })
 }

@@ -5,6 +5,7 @@ import { stacked } from '../render/clusters.js'
 
 const cluster = stacked()
 const nodes = 3
+const live = (kind, name) => clusterObjects(cluster).find((one) => one.kind === kind && one.metadata.name === name)
 
 /**
  * Applies the objects to a cluster in which kube-proxy has `status(ms)` since it was declared. Returns when CoreDNS was declared.
@@ -19,7 +20,6 @@ const declared = async (status, { down = 0, coredns = {} } = {}) => {
       now += ms
     },
   }
-  const live = (kind, name) => clusterObjects(cluster).find((one) => one.kind === kind && one.metadata.name === name)
   const daemonSet = live('DaemonSet', 'kube-proxy')
   const found = {
     'deployments/coredns': () => ({ ...live('Deployment', 'coredns'), spec: {}, status: { availableReplicas: 2 }, ...coredns }),
@@ -34,6 +34,7 @@ const declared = async (status, { down = 0, coredns = {} } = {}) => {
     find: async (path) => found[path.split('/').slice(-2).join('/')]?.(),
     list: async () => ({
       items: Array.from({ length: nodes }, (_, i) => ({
+        metadata: { name: `w-${i}` },
         status: { conditions: [{ type: 'Ready', status: i < down ? 'Unknown' : 'True' }] },
       })),
     }),
@@ -63,10 +64,7 @@ it('goes on if the rollout waits for a node that is down', async () => {
 
 it.each([
   ['does not serve', { status: {} }],
-  [
-    'keeps its pods',
-    { spec: clusterObjects(cluster).find(({ kind, metadata }) => kind === 'Deployment' && metadata.name === 'coredns').spec },
-  ],
+  ['keeps its pods', { spec: live('Deployment', 'coredns').spec }],
 ])('does not wait if CoreDNS %s', async (_, coredns) => {
   expect(await declared(stuck, { coredns })).toEqual({ ms: 0, code: undefined })
 })
