@@ -73,6 +73,7 @@ it('apply takes it over, also if it is killed, without a restart of the applicat
   const holders = stopWatching()
   const dns = clients.find((client) => client.name === 'DNS')
   console.log(`DNS: ${dns.failed} of ${dns.requests} queries failed, for at most ${dns.longestMs} ms`)
+  expect(dns.failed).toBeLessThan(dns.requests / 100)
   const created = async (app: string): Promise<number[]> =>
     JSON.parse(await on.kubectl(`-n kube-system get pods -l k8s-app=${app} -o json`))
       .items.filter(({ metadata }) => !metadata.deletionTimestamp)
