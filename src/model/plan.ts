@@ -1,7 +1,7 @@
 import type { Problem } from './problem.js'
 
-/** Steps of the lane `etcd-membership` never run at the same time, to protect the quorum. */
-export type Lane = 'any' | 'etcd-membership'
+/** Except in `any`, two steps of one lane never run at the same time, to protect the quorum. */
+export type Lane = 'any' | 'etcd-membership' | 'etcd-disk'
 export type Risk = 'none' | 'restart' | 'failover' | 'destructive'
 /** Functions that a step interrupts for a moment. */
 export type Interrupted = 'entry' | 'etcd' | 'api-server' | 'kubelet' | 'pods'

@@ -1,5 +1,5 @@
 import { keptMachines } from '../features/takeover/model.js'
-import { type Cluster, type MachineSpec, workers } from '../model/cluster.js'
+import { type Cluster, etcdMachines, type MachineSpec, workers } from '../model/cluster.js'
 import { inOrder, type Slot } from './expand.js'
 import { gateOf, type Rollout } from './phases.js'
 
@@ -82,6 +82,16 @@ export const withRunningNodes = (slots: readonly Slot[], running: readonly strin
   const idsOf = (phase: string): string[] =>
     slots.filter((one) => one.phase === phase && running.includes(one.machine ?? '')).map(({ id }) => id)
   return inOrder(slots.map((slot) => ({ ...slot, needs: [...slot.needs, ...(slot.needsIfRunning ?? []).flatMap(idsOf)] })))
+}
+
+const unpackingPhases = ['machines/upload', 'images/load']
+
+/** Unpacking images keeps a disk busy, and a quorum must write in time. So machines with an etcd member take turns. */
+export const sparingQuorum = (cluster: Cluster, slots: readonly Slot[]): Slot[] => {
+  const members = etcdMachines(cluster).map(({ name }) => name)
+  return slots.map((slot) =>
+    unpackingPhases.includes(slot.phase) && members.includes(slot.machine ?? '') ? { ...slot, lane: 'etcd-disk' } : slot,
+  )
 }
 
 const named = (machines: readonly string[]): string => (machines.length > 3 ? `${machines.length} machines` : machines.join(', '))

@@ -4,7 +4,7 @@ import { defaultCluster } from '../../src/config/init.js'
 import { type Cluster, controlPlanes, type Role } from '../../src/model/cluster.js'
 import { expand, type Slot } from '../../src/plan/expand.js'
 import { stayingClaims } from '../../src/plan/machine-removal-phases.js'
-import { rollOut, type Serving, withRunningNodes } from '../../src/plan/rollout.js'
+import { rollOut, type Serving, sparingQuorum, withRunningNodes } from '../../src/plan/rollout.js'
 import { bootstrap } from './bootstrap.js'
 
 const cluster = defaultCluster()
@@ -42,6 +42,16 @@ describe('a change of a cluster in service', () => {
     const { slots: ordered } = rollOut(cluster, withRunningNodes(slots, ['cp-1', 'w-1']), { ...nobody, interrupts: restarts('cp-1') })
     expect(before(ordered, 'cluster/objects')).toContain('machines/upload/w-1')
     expect(before(ordered, 'cluster/objects')).not.toContain('machines/upload/w-2')
+  })
+
+  it('uploads to one etcd member at a time, and to all other machines at once', () => {
+    const { slots: ordered } = rollOut(cluster, sparingQuorum(cluster, slots), { ...nobody, interrupts: restarts('cp-1') })
+    const uploads = ordered.filter(({ phase }) => phase === 'machines/upload')
+    expect(uploads.filter(({ lane }) => lane !== 'any').map(({ machine, lane }) => `${machine} ${lane}`)).toEqual([
+      'cp-1 etcd-disk',
+      'cp-2 etcd-disk',
+      'cp-3 etcd-disk',
+    ])
   })
 
   it('interrupts or removes no load balancer before another one can take over', () => {

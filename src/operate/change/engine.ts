@@ -5,7 +5,7 @@ import { ProblemError, problem, problemError } from '../../model/problem.js'
 import { withConsequences } from '../../plan/consequences.js'
 import { type Circumstances, expand, type Slot } from '../../plan/expand.js'
 import type { Stage } from '../../plan/phases.js'
-import { type RolloutBatch, rollOut, withRunningNodes } from '../../plan/rollout.js'
+import { type RolloutBatch, rollOut, sparingQuorum, withRunningNodes } from '../../plan/rollout.js'
 import { planSteps, type RunOutcome, runSteps } from '../../run/runner.js'
 import type { Step, StepWork } from '../../steps/step.js'
 import { providedBy } from '../../steps/units.js'
@@ -84,7 +84,7 @@ const prepare = async (session: Session, tree: Tree): Promise<Prepared> => {
     }),
   ).then((found) => found.flat())
   const responding = cluster.machines.map(({ name }) => name).filter((name) => !stopped.has(name) && !unseen.has(name))
-  const all = withRunningNodes(slots, await runningNodes(session, slots, responding))
+  const all = withRunningNodes(sparingQuorum(cluster, slots), await runningNodes(session, slots, responding))
   if (interrupting.length === 0) return { ...atOnce, steps: bind(session, tree, all) }
   const machines = new Set(interrupting.flatMap(({ step }) => step.machine ?? []).filter((name) => !unseen.has(name)))
   const serving = {
