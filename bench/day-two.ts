@@ -3,6 +3,7 @@ import { loadCluster } from '../src/config/load.js'
 import { knownVersions } from '../src/config/versions.js'
 import { openLab } from '../src/lab/lab.js'
 import type { ClientFigures, Event } from '../src/model/event.js'
+import { sumOfClients } from '../src/operate/change/measured-change.js'
 import { stateRoot } from '../src/operate/state/state.js'
 import { measure } from './support/command.js'
 import { collect, figuresOf, report } from './support/figures.js'
@@ -28,17 +29,33 @@ const lost = 'cp-2'
 
 const { values, note } = collect()
 
-const noteClients = (change: string, clients: readonly ClientFigures[]): void => {
+/** Shows on stderr which steps were running when requests failed. */
+const showFailures = (change: string, events: readonly Event[]): void => {
+  const running = new Set<string>()
+  for (const event of events) {
+    if (event.type === 'step.started') running.add(event.step)
+    if (event.type === 'step.done') running.delete(event.step)
+    if (event.type === 'clients.sampled' && event.recent.failed > 0)
+      console.error(`${event.at} ${change}: ${event.recent.failed} requests failed during ${[...running].join(', ')}`)
+  }
+}
+
+/** Runs a change, and notes what its clients measured. */
+const withClients = async (change: string, args: readonly string[]): Promise<{ ms: number; events: Event[] }> => {
+  const { ms, out } = await measure([...args, '-o', 'events'], 600_000)
+  const events = out
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line) as Event)
+  showFailures(change, events)
+  const clients = sumOfClients(events.flatMap((event) => (event.type === 'clients.measured' ? event.clients : [])))
   const of = (name: string): ClientFigures | undefined => clients.find((one) => one.name === name && one.requests > 0)
   note(`${change}: requests that failed twice`, of('new connection, one retry')?.failed ?? Number.NaN)
   note(`${change}: longest time without a write`, (of('writes')?.longestMs ?? Number.NaN) / 1000)
+  return { ms, events }
 }
 
-const changed = async (verb: string, args: readonly string[]): Promise<void> => {
-  const { ms, out } = await measure([...args, '-o', 'json'], 600_000)
-  note(verb, ms / 1000)
-  noteClients(verb, (JSON.parse(out) as { clients: ClientFigures[] }).clients)
-}
+const changed = async (verb: string, args: readonly string[]): Promise<void> => note(verb, (await withClients(verb, args)).ms / 1000)
 
 /** Deletes a machine with its disk, and replaces it. The time starts when the new machine responds over SSH. */
 const replaced = async (file: string): Promise<void> => {
@@ -47,17 +64,11 @@ const replaced = async (file: string): Promise<void> => {
   const lab = openLab(cluster, stateRoot())
   await lab.remove(lost)
   await lab.fleet.close()
-  const { out } = await measure(['machine', 'replace', lost, file, '-o', 'events'])
-  const events = out
-    .trim()
-    .split('\n')
-    .map((line) => JSON.parse(line) as Event)
+  const { events } = await withClients('machine replace', ['machine', 'replace', lost, file])
   const atMs = (matches: (event: Event) => boolean): number => Date.parse(events.find(matches)?.at ?? '')
   const responds = atMs((event) => event.type === 'step.done' && event.step === `machines/reach/${lost}`)
   const holds = atMs((event) => event.type === 'step.done' && event.step === 'claims/hold')
   note('machine replace', (holds - responds) / 1000)
-  const measured = events.flatMap((event) => (event.type === 'clients.measured' ? [event.clients] : []))
-  for (const clients of measured.length > 0 ? measured : [[]]) noteClients('machine replace', clients)
 }
 
 const recovered = async (file: string): Promise<void> => {
