@@ -180,15 +180,17 @@ const unmeasured = (measured: readonly ProbeResult[], headline: ProbeResult | un
 
 /** Classes with failed requests, each with all its servers and machines. Names only the worst ones. */
 const disturbedIn = (measured: readonly ProbeResult[]): string | undefined => {
-  const classes = new Map<string, { failed: number; total: number }>()
-  for (const { probe, failed, total } of measured) {
+  const classes = new Map<string, { failed: number; total: number; errors: string[] }>()
+  for (const { probe, failed, total, errors } of measured) {
     const name = probe.replace(/ \(undo\)$/, '').split(': ')[0] ?? probe
-    const sum = classes.get(name) ?? { failed: 0, total: 0 }
-    classes.set(name, { failed: sum.failed + failed, total: sum.total + total })
+    const sum = classes.get(name) ?? { failed: 0, total: 0, errors: [] }
+    classes.set(name, { failed: sum.failed + failed, total: sum.total + total, errors: [...sum.errors, ...Object.keys(errors)] })
   }
   const disturbed = [...classes].filter(([, one]) => one.failed > 0).sort(([, a], [, b]) => b.failed - a.failed)
   if (disturbed.length === 0) return undefined
-  const named = disturbed.slice(0, 4).map(([name, one]) => `${one.failed} of ${one.total} requests of ${name}`)
+  const named = disturbed
+    .slice(0, 4)
+    .map(([name, { failed, total, errors }]) => `${failed} of ${total} requests of ${name} (${[...new Set(errors)].join(', ')})`)
   return [...named, ...(disturbed.length > 4 ? [`requests of ${disturbed.length - 4} more classes`] : [])].join(', ')
 }
 
