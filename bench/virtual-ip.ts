@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { pause } from '../src/base/clock.js'
 import { initText } from '../src/config/init.js'
 import type { FaultReport } from '../src/report/drill-report.js'
 import { drill, quorate, requireRow } from './support/drills.js'
@@ -62,12 +63,17 @@ await withScratch('virtual-ip', async ({ root, withCluster }) => {
     const ids = faults.flatMap((row) => row[i + 1] ?? [])
     await withCluster(text, async (file) => {
       await quorate(['up', file])
+      // The drill chooses its rate by the idle processors, and a new cluster still fills its caches.
+      await pause(30_000)
       runs.push(await drill(file, ids, repeat, join(root, `${kind}-drill`)))
     })
   }
 })
 
-const head = ['Fault', 'keepalived: outage', 'two holders', 'Pacemaker: outage', 'two holders']
+const accuracyOf = (all: readonly FaultReport[] = []): string =>
+  seconds(median(all.flatMap(({ measured }) => measured.find(({ probe }) => probe === 'new connection')?.uncertaintyMs ?? [])))
+
+const head = ['Fault', ...['keepalived', 'Pacemaker'].flatMap((name, i) => [`${name}: outage, ±${accuracyOf(runs[i])}`, 'two holders'])]
 const rows = faults.map(([words, ...ids]) => [
   words,
   ...ids.flatMap((id, i) => (id ? [outageOf(id, runs[i] ?? []), holdersOf(id, runs[i] ?? [])] : ['', ''])),
