@@ -12,12 +12,12 @@ import { collect, report } from './support/figures.js'
 import { countFrom } from './support/settings.js'
 
 // How many round trips longer the commands take that change nothing, with 100 ms between the operator and the hosts.
-//   scripts/bench slow-link --hosts=7   only with this number of hosts
+//   scripts/bench slow-link --hosts=7,20   with these numbers of hosts. Twenty saturate two processors, and the noise then exceeds the delay
 const roundTripMs = 100
 /** New machines are busy for a while. */
 const settleMs = 20_000
-const rounds = countFrom('QUORATE_BENCH_ROUNDS', 3)
-const sizes = (/--hosts=([\d,]+)/.exec(process.argv.join(' '))?.[1] ?? '7,20').split(',').map(Number)
+const rounds = countFrom('QUORATE_BENCH_ROUNDS', 5)
+const sizes = (/--hosts=([\d,]+)/.exec(process.argv.join(' '))?.[1] ?? '7').split(',').map(Number)
 const [name, subnet] = ['bench-link', '10.99.0.0/24']
 const { values, note } = collect()
 
