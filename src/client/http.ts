@@ -77,11 +77,11 @@ export class HttpClient {
     try {
       return await this.#once(options)
     } catch (error) {
-      if (!(error instanceof TransportError && error.reused && !error.timedOut)) throw error
+      if (!(error instanceof TransportError) || error.timedOut) throw error
       // If the virtual IP has moved, all other connections are broken too, and each shows that only when it is used.
       this.#agent.closeIdle()
       // A server may close an idle connection just when a request starts. Nothing was processed, so the request is sent once more.
-      if (repeatable) return await this.#once(options)
+      if (repeatable && error.reused) return await this.#once(options)
       throw error
     }
   }

@@ -165,6 +165,27 @@ describe('requests', () => {
     if (method === 'PUT') await failure(send())
     expect((await send()).status).toBe(200)
   })
+
+  it('uses none of its idle connections after a new connection has broken', async () => {
+    const known = new Set()
+    let hasMoved = false
+    const port = await listen(
+      tlsServer((request, response) => {
+        if (!hasMoved) known.add(request.socket)
+        if (hasMoved && known.has(request.socket)) request.socket.destroy()
+        else if (request.url !== '/held') response.end('ok')
+      }),
+    )
+    const { http } = clientOf(port)
+    const held = failure(http.request({ method: 'PUT', path: '/held' }))
+    await vi.waitFor(() => expect(known.size).toBe(1), 30_000)
+    await http.request({ method: 'PUT', path: '/' })
+    hasMoved = true
+    const [first] = known
+    first.destroy()
+    expect(await held).toMatchObject({ reused: false })
+    expect((await http.request({ method: 'PUT', path: '/' })).status).toBe(200)
+  })
 })
 
 describe('phases', () => {
