@@ -62,7 +62,7 @@ const during = async (api: KubernetesClient, args: readonly string[], file: stri
 }
 
 await withScratch('planned', async ({ withCluster }) => {
-  for (let round = 0; round < countFrom('QUORATE_BENCH_ROUNDS', 5); round++)
+  for (let round = 0; round < countFrom('QUORATE_BENCH_ROUNDS', 3); round++)
     await withCluster(text, async (file) => {
       await measure(['up', file, '-o', 'json'])
       await withReader(file, { emit: tell, signal: new AbortController().signal }, async (session, { lab }) => {
