@@ -46,13 +46,17 @@ const outageOf = (id: string, all: readonly FaultReport[]): string => {
   return span.max === 0 ? 'none' : `${seconds(span.median)}${span.min < span.max ? ` (${seconds(span.min)} to ${seconds(span.max)})` : ''}`
 }
 
+/** The second holder needs a moment to take the address, and the revert takes one too. */
+const splitLasted = ({ virtualIp, times }: FaultReport): boolean =>
+  (virtualIp?.splitMs ?? 0) > 0.75 * ((times.healedMs ?? Infinity) - (times.effectiveMs ?? times.armedMs ?? times.plannedMs))
+
 const holdersOf = (id: string, all: readonly FaultReport[]): string => {
   const seen = all.flatMap((one) => (one.id === id && one.virtualIp ? [one.virtualIp] : []))
   const thaws = seen.flatMap(({ afterThawMs }) => afterThawMs ?? [])
   if (thaws.length > 0) return `${seconds(median(thaws))} after the thaw`
   const longestMs = Math.max(...seen.map(({ splitMs }) => splitMs))
   if (longestMs === 0) return seen.some(({ possibleSplitMs }) => possibleSplitMs) ? 'not known' : 'never'
-  return seen.some(({ splitExpected }) => splitExpected) ? 'until the repair' : seconds(longestMs)
+  return all.some((one) => one.id === id && splitLasted(one)) ? 'until the repair' : seconds(longestMs)
 }
 
 const runs: FaultReport[][] = []
