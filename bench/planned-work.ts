@@ -12,7 +12,7 @@ import { withScratch } from './support/scratch.js'
 import { chosenFrom, countFrom } from './support/settings.js'
 
 // Whether planned work loses a request. A client writes 50 times a second through the endpoint, and repeats a failed write once, at once.
-//   QUORATE_BENCH_ROUNDS=5   so often each      QUORATE_BENCH_ONLY=upgrade,reboot,renew   only these
+//   QUORATE_BENCH_ROUNDS=3   so often each      QUORATE_BENCH_ONLY=upgrade,reboot,renew   only these
 const commands: Readonly<Record<string, string[]>> = {
   upgrade: ['upgrade'],
   reboot: ['machine', 'reboot', '--all'],
@@ -62,6 +62,7 @@ const during = async (api: KubernetesClient, args: readonly string[], file: stri
 }
 
 await withScratch('planned', async ({ withCluster }) => {
+  for (const version of knownVersions.slice(-2)) await measure(['bundle', 'build', version], 3_600_000)
   for (let round = 0; round < countFrom('QUORATE_BENCH_ROUNDS', 3); round++)
     await withCluster(text, async (file) => {
       await measure(['up', file, '-o', 'json'])
