@@ -77,7 +77,8 @@ describe('two operators with different computers', () => {
     const result = JSON.parse(ended.out) as UpgradeResult
     expect([result.from, result.to]).toEqual([from, to])
     expect(result.checks.filter((one) => one.verdict !== 'True')).toEqual([])
-    expect(result.clients.find((one) => one.name === 'writes')).toMatchObject({ failed: 0 })
+    const writes = result.clients.find((one) => one.name === 'writes')
+    expect(writes, ended.out + ended.err).toMatchObject({ failed: 0 })
 
     // The first one has the same file, so nothing is left to do.
     expect(JSON.parse((await ok('first', 'apply', file, '-o', 'json')).out)).toMatchObject({ alreadyUp: true })
