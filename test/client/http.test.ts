@@ -147,26 +147,8 @@ describe('requests', () => {
     expect(dial.count).toBe(before)
   })
 
-  it.each(['GET', 'PUT'])('fails on at most one of its idle connections after the address has moved: %s', async (method) => {
-    const known = new Set()
-    let hasMoved = false
-    const port = await listen(
-      tlsServer((request, response) => {
-        if (!hasMoved) known.add(request.socket)
-        if (hasMoved && known.has(request.socket)) request.socket.destroy()
-        else response.end('ok')
-      }),
-    )
-    const { http } = clientOf(port)
-    const send = () => http.request({ method, path: '/' })
-    await Promise.all([send(), send(), send()])
-    expect(known.size).toBe(3)
-    hasMoved = true
-    if (method === 'PUT') await failure(send())
-    expect((await send()).status).toBe(200)
-  })
-
-  it('uses none of its idle connections after a new connection has broken', async () => {
+  /** After `move`, each connection from before breaks at its next request. It never answers `/held`. */
+  const movingServer = async () => {
     const known = new Set()
     let hasMoved = false
     const port = await listen(
@@ -176,11 +158,30 @@ describe('requests', () => {
         else if (request.url !== '/held') response.end('ok')
       }),
     )
+    const move = () => {
+      hasMoved = true
+    }
+    return { port, known, move }
+  }
+
+  it.each(['GET', 'PUT'])('fails on at most one of its idle connections after the address has moved: %s', async (method) => {
+    const { port, known, move } = await movingServer()
+    const { http } = clientOf(port)
+    const send = () => http.request({ method, path: '/' })
+    await Promise.all([send(), send(), send()])
+    expect(known.size).toBe(3)
+    move()
+    if (method === 'PUT') await failure(send())
+    expect((await send()).status).toBe(200)
+  })
+
+  it('uses none of its idle connections after a new connection has broken', async () => {
+    const { port, known, move } = await movingServer()
     const { http } = clientOf(port)
     const held = failure(http.request({ method: 'PUT', path: '/held' }))
     await vi.waitFor(() => expect(known.size).toBe(1), 30_000)
     await http.request({ method: 'PUT', path: '/' })
-    hasMoved = true
+    move()
     const [first] = known
     first.destroy()
     expect(await held).toMatchObject({ reused: false })
