@@ -5,6 +5,7 @@ import { openLab } from '../src/lab/lab.js'
 import type { ClientFigures, Event } from '../src/model/event.js'
 import { sumOfClients } from '../src/operate/change/measured-change.js'
 import { stateRoot } from '../src/operate/state/state.js'
+import { buildUpgradeBundles } from './support/bundles.js'
 import { measure } from './support/command.js'
 import { collect, figuresOf, report } from './support/figures.js'
 import { onMachinesOf } from './support/on-machines.js'
@@ -78,7 +79,7 @@ const recovered = async (file: string): Promise<void> => {
 }
 
 await withScratch('day-two', async ({ withCluster }) => {
-  for (const version of knownVersions.slice(-2)) await measure(['bundle', 'build', version], 3_600_000)
+  await buildUpgradeBundles()
   for (let round = 0; round < rounds; round++)
     await withCluster(text, async (file) => {
       await measure(['up', file, '-o', 'json'])

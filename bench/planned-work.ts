@@ -5,6 +5,7 @@ import { initText } from '../src/config/init.js'
 import { knownVersions } from '../src/config/versions.js'
 import { withReader } from '../src/operate/access/target.js'
 import { measuredCluster } from '../src/operate/change/measured-cluster.js'
+import { buildUpgradeBundles } from './support/bundles.js'
 import { measure } from './support/command.js'
 import { tell } from './support/drills.js'
 import { collect, figuresOf, report } from './support/figures.js'
@@ -62,7 +63,7 @@ const during = async (api: KubernetesClient, args: readonly string[], file: stri
 }
 
 await withScratch('planned', async ({ withCluster }) => {
-  for (const version of knownVersions.slice(-2)) await measure(['bundle', 'build', version], 3_600_000)
+  await buildUpgradeBundles()
   for (let round = 0; round < countFrom('QUORATE_BENCH_ROUNDS', 3); round++)
     await withCluster(text, async (file) => {
       await measure(['up', file, '-o', 'json'])
