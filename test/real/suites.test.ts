@@ -91,7 +91,7 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
     const cluster = stacked({ network: { ...stacked().network, plugin: { kind: 'none' } } })
     const { exit, output } = await runOn(cluster, 'w-1', `: > /etc/hosts; ${firewall}; ${network}`)
     expect(exit, output).toBe(0)
-    for (const traffic of [/tcp dport .*\b179\b.*5473/, /udp dport .*4789.*8472/, /ip protocol 4 /])
+    for (const traffic of [/tcp dport .*\b179\b.*5473/, /udp dport .*4789.*8472/, /meta l4proto 4 /])
       expect(output.split('\n').filter((rule) => traffic.test(rule))).toEqual([expect.stringMatching(/ip saddr \{ 10\.99\.0\.11, /)])
   })
 
