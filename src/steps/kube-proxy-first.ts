@@ -17,19 +17,18 @@ const path = '/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy'
 /** The time for one node, which may have to pull the image. */
 const stallMs = 120_000
 
-const replacesServingPods = (review: Pick<ObjectReview, 'live' | 'applied'>): boolean => {
-  const [live, applied] = [review.live as Workload | undefined, review.applied as Workload]
-  return Boolean(live?.status?.availableReplicas) && firstMissing(live?.spec?.template, applied.spec?.template) !== undefined
-}
+const templateOf = (object: Workload | undefined): unknown => object?.spec?.template
+
+/** The template of a Deployment that serves gets a value, or loses one. */
+const replacesServingPods = ({ live, applied, wanted, written }: ObjectReview): boolean =>
+  Boolean((live as Workload | undefined)?.status?.availableReplicas) &&
+  (firstMissing(templateOf(live), templateOf(applied)) ?? firstMissing(templateOf(wanted), templateOf(written))) !== undefined
 
 /**
  * Waits for the rollout of kube-proxy, if a Deployment is about to replace pods that serve. A node without a running kube-proxy keeps the addresses
  * of the previous pods in its rules. A rollout that only waits for nodes that are down is no obstacle. Throws kube-proxy-not-running.
  */
-export const awaitKubeProxy = async (
-  access: ApiAccess<KubernetesClient>,
-  reviews: readonly Pick<ObjectReview, 'live' | 'applied'>[],
-): Promise<void> => {
+export const awaitKubeProxy = async (access: ApiAccess<KubernetesClient>, reviews: readonly ObjectReview[]): Promise<void> => {
   if (!reviews.some(replacesServingPods)) return
   const patience = { everyMs: 500, withinMs: stallMs, signal: access.signal, clock: access.clock }
   let seen: Workload | undefined

@@ -11,7 +11,7 @@ const live = (kind, name) => clusterObjects(cluster).find((one) => one.kind === 
  * Applies the objects to a cluster in which kube-proxy has `status(ms)` since it was declared. Returns when CoreDNS was declared.
  * `coredns` is merged into the live Deployment, whose pods are of an earlier version.
  */
-const declared = async (status, { down = 0, coredns = {} } = {}) => {
+const declared = async (status, { down = 0, coredns = {}, written = [], wanted = cluster } = {}) => {
   let now = 0
   const times = {}
   const clock = {
@@ -43,7 +43,9 @@ const declared = async (status, { down = 0, coredns = {} } = {}) => {
       return object
     },
   }
-  const error = await declareObjects.run({ cluster, clock, api: async () => client }, '').catch((thrown) => thrown)
+  const error = await declareObjects
+    .run({ cluster: wanted, adopted: { objects: written }, clock, api: async () => client }, '')
+    .catch((thrown) => thrown)
   return { ms: times.Deployment, code: error?.problem?.code ?? error }
 }
 
@@ -56,6 +58,12 @@ it('replaces CoreDNS after kube-proxy runs again on every node, however long all
 
 it('leaves CoreDNS as it is while a ready node has no kube-proxy', async () => {
   expect(await declared(stuck)).toEqual({ ms: undefined, code: 'Q4172' })
+})
+
+it('waits also if the pods of CoreDNS only lose a setting', async () => {
+  const before = live('Deployment', 'coredns')
+  const change = { coredns: { spec: before.spec }, written: [before], wanted: { ...cluster, balancer: 'node-local' } }
+  expect(await declared(stuck, change)).toEqual({ ms: undefined, code: 'Q4172' })
 })
 
 it('goes on if the rollout waits for a node that is down', async () => {

@@ -38,6 +38,8 @@ export interface ObjectSet {
 export interface ObjectReview {
   wanted: KubernetesObject
   live: KubernetesObject | undefined
+  /** The version that quorate declared last. */
+  written: KubernetesObject | undefined
   /** The record has the wanted version. */
   isRecorded: boolean
   /** The wanted version without the fields whose edits are kept. Server-side apply leaves those to their manager. */
@@ -104,7 +106,7 @@ export const reviewObjects = async (ctx: Pick<StepContext, 'overwrite'>, client:
       const recorded = record.get(keyOf(wanted))
       const written = recorded ?? set.assumed?.find((one) => nameOf(one) === nameOf(wanted))
       const found = live ? reviewObject({ wanted, live, written }, set, ctx.overwrite === true) : { applied: wanted, edits: [] }
-      return { wanted, live, isRecorded: isDeepStrictEqual(recorded, asRecorded(wanted)), ...found }
+      return { wanted, live, written, isRecorded: isDeepStrictEqual(recorded, asRecorded(wanted)), ...found }
     }),
   )
 }
