@@ -5,12 +5,13 @@ import { type ApiEntry, type Cluster, entriesOf, type MachineSpec } from '../mod
 import { proxyAlivePath, proxyAlivePort } from '../model/proxy.js'
 import type { Timing } from '../model/timing.js'
 import { apiSocketVariable } from './api-socket.js'
-import { apiEndpoints, isColocated, nodeLocalEntry } from './endpoint.js'
+import { apiEndpoints, isColocated, nodeLocalEntry, nodeLocalPort } from './endpoint.js'
 
 export const haproxyConfigPath = '/etc/haproxy/haproxy.cfg'
 export const haproxySessionsPath = '/etc/haproxy/shutdown-sessions.lua'
 export const haproxyAdminSocket = '/run/haproxy/admin.sock'
 export const haproxyMetricsSocket = '/run/haproxy/metrics.sock'
+export const interimProxyUnit = 'quorate-interim-proxy.service'
 export const haproxyBackend = 'apiservers'
 /** The backend that checks each API server and carries no traffic. The servers of `haproxyBackend` use its results. */
 export const haproxyChecks = 'readyz'
@@ -152,4 +153,20 @@ export const renderHaproxy = (cluster: Cluster, _machine: MachineSpec, timing: T
   const beside = cluster.machines.some((m) => isColocated(cluster, m))
   const second = ipv6Addresses([cluster.endpoint]).map((address) => ({ address: `[${address}]`, port: cluster.endpoint.port }))
   return haproxyConfig(cluster, timing, ...entriesOf(cluster), ...second, ...(beside ? [nodeLocalEntry] : []))
+}
+
+/** Configuration of a second haproxy, which serves only its own node. The status and the metrics remain those of the first one. */
+export const renderInterimProxy = (cluster: Cluster, timing: Timing): string => {
+  const sections = [
+    globalSection(timing).filter((line) => !line.startsWith('  stats ')),
+    defaultsSection(timing),
+    [
+      'frontend api',
+      `  bind 127.0.0.1:${nodeLocalPort}`,
+      `  bind ${nodeLocalEntry.address}:${nodeLocalEntry.port} transparent`,
+      `  default_backend ${haproxyBackend}`,
+    ],
+    ...readyzBackends(cluster, timing, '/etc/haproxy/ca.crt'),
+  ]
+  return `${sections.map((lines) => lines.join('\n')).join('\n\n')}\n`
 }

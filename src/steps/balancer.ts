@@ -5,11 +5,13 @@ import type { Interrupted } from '../model/plan.js'
 import { problemError } from '../model/problem.js'
 import { apiSocket, apiSocketHolder } from '../render/api-socket.js'
 import { balancerWatchUnits, balancerWatchUnitsOn } from '../render/balancer-watches.js'
+import { interimProxyUnit } from '../render/haproxy.js'
 import type { VirtualIpManager } from '../virtual-ip/manager.js'
 import { managerOf, managers } from '../virtual-ip/managers.js'
 import { balancerNames, responding, siteOf } from './balancer-site.js'
 import type { StepContext } from './context.js'
 import { recordPath } from './edits/last-written.js'
+import { stopInterimProxy } from './interim-proxy.js'
 import { notifyPending } from './notify-units.js'
 import type { StepWork } from './step.js'
 import { activeUnits, entryConfigs, entryUnitsOf, leftoverUnits, runsForCluster } from './units.js'
@@ -87,14 +89,18 @@ const remainsOf = (ctx: StepContext, facts: MachineFacts): { stopped: string[]; 
 /** Stops the remains of another kind of balancer, after clients have moved to the new endpoint. */
 export const retireBalancer: StepWork = {
   observe: async (ctx, machine) => {
-    const { stopped, retired } = remainsOf(ctx, await ctx.facts(machine))
-    const left = [...stopped, ...retired.flatMap(({ units }) => units)]
+    const facts = await ctx.facts(machine)
+    const { stopped, retired } = remainsOf(ctx, facts)
+    const interim = facts.units[interimProxyUnit] === 'active' ? [interimProxyUnit] : []
+    const left = [...stopped, ...retired.flatMap(({ units }) => units), ...interim]
     return left.length === 0
       ? { state: 'done' }
       : { state: 'todo', reason: `${left.join(' and ')} of an earlier balancer still running`, interrupts: ['entry'] }
   },
   run: async (ctx, machine) => {
-    const { stopped, retired } = remainsOf(ctx, await ctx.facts(machine))
+    const facts = await ctx.facts(machine)
+    const { stopped, retired } = remainsOf(ctx, facts)
+    await stopInterimProxy(ctx, facts)
     await notifyPending(ctx, machine)
     for (const manager of retired) await manager.changes.retire(siteOf(ctx, manager), await responding(ctx, [machine]), [])
     if (stopped.length > 0) await ctx.fleet.machine(machine).sh(stopped.map(stopScript).join(''), { timeoutMs: 60_000 })

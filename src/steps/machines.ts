@@ -19,6 +19,7 @@ import { previousFile, previousOf, readPrevious } from './edits/previous-files.j
 import { setAsideFiles } from './edits/set-aside.js'
 import { disabledUnits, enableUnits } from './enable-units.js'
 import { hasFormerFiles, removeFormerFiles } from './former-files.js'
+import { hadProxyOnLoopback, hasProxyOnLoopback, startInterimProxy, stopInterimProxy } from './interim-proxy.js'
 import { notifyUnits } from './notify-units.js'
 import { leavesVirtualIp, nothingPending, pendingFile, pendingPath, readPending } from './pending.js'
 import { registryConflict, removePullFiles, unusedPullFiles, withPasswords } from './pull-settings.js'
@@ -202,7 +203,10 @@ export const configureMachine: StepWork = {
       return ctx.learn(machine, { files: Object.fromEntries(all.map((f) => [f.path, sha256(f.content)])) })
 
     const later = new Map([...actions].filter(([unit]) => isOfEntry(unit) && leavesVirtualIp(ctx, facts)))
+    const onLoopback = hasProxyOnLoopback(ctx, machine)
+    if (onLoopback && actions.has(apiSocket)) await (later.has(apiSocket) ? startInterimProxy(ctx, machine) : stopInterimProxy(ctx, facts))
     await notifyUnits(ctx, machine, new Map([...actions].filter(([unit]) => !later.has(unit))), previous, wasCut)
+    if (!onLoopback && hadProxyOnLoopback(previous)) await startInterimProxy(ctx, machine)
     if (outdatedUnits(ctx, facts).includes('kubelet.service')) await awaitNode(ctx, machine)
     if (later.size > 0) await target.write([previousFile(previous.filter(({ unit = '' }) => isOfEntry(unit))), pendingFile(later)])
     else if (actions.size > 0) await target.sh(nothingPending)

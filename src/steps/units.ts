@@ -9,7 +9,7 @@ import { apiSocket } from '../render/api-socket.js'
 import { balancerWatchUnits } from '../render/balancer-watches.js'
 import { proxyPlace } from '../render/endpoint.js'
 import { etcdChecksUnit } from '../render/etcd-checks.js'
-import { haproxyConfigPath } from '../render/haproxy.js'
+import { haproxyConfigPath, interimProxyUnit } from '../render/haproxy.js'
 import { nginxConfigPath } from '../render/nginx.js'
 import { networkUnit, watchUnit } from '../render/routes.js'
 import { shutdownWatchUnit } from '../render/shutdown-watch.js'
@@ -40,6 +40,7 @@ export const managedUnits = [
   ...balancerWatchUnits,
   shutdownWatchUnit,
   apiSocket,
+  interimProxyUnit,
   apiGateUnit,
   etcdChecksUnit,
   ...metricsUnits,

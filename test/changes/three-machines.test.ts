@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import type { Role } from '../../src/model/cluster.js'
-import { clusters, ids, machine } from '../lab/clusters.js'
+import { clusters, ids, machine, started } from '../lab/clusters.js'
 
 const name = 't-three-machines'
-const { file, ok, ssh, upTwice, down } = clusters(name)
+const { file, killedAt, ok, ssh, upTwice, down } = clusters(name)
 const everything: Role[] = ['control-plane', 'etcd', 'worker', 'balancer']
 const three = (roles: Role[]) => [1, 2, 3].map((n) => machine(`m-${n}`, 20 + n, roles))
 
@@ -53,6 +53,34 @@ describe('three machines for everything', () => {
     // Each change restarts the proxy on the same node, which causes one to three failures. Without moving pods to another proxy first, they
     // would continue for half a minute.
     expect(codes.filter((code) => code !== '200').length).toBeLessThan(30)
+  })
+
+  /** A node reaches a new Service only if its kube-proxy reaches the API. */
+  const reachNewService = async (service) => {
+    const kubectl = 'kubectl --kubeconfig /etc/kubernetes/admin.conf --server https://10.99.0.21:6443 -n quorate-system'
+    const expose = `${kubectl} expose service probe --name ${service} --port 80 --target-port 8080 -o jsonpath={.spec.clusterIP}`
+    const address = (await ssh(local, 'm-1', expose)).trim()
+    const ask = `curl -sS -m 1 --retry 30 --retry-delay 1 --retry-all-errors http://${address}/hostname`
+    for (const node of ['m-1', 'm-2', 'm-3']) expect(await ssh(local, node, ask), node).toMatch(/^probe-/)
+  }
+  const interimProxies = (path) =>
+    Promise.all(
+      ['m-1', 'm-2', 'm-3'].map(async (node) => (await ssh(path, node, 'systemctl is-active quorate-interim-proxy; true')).trim()),
+    )
+
+  it('keep kube-proxy up to date if the change to a virtual IP stops before it has moved', async () => {
+    await killedAt(['up', haproxy], started('balancer/settle'))
+    await reachNewService('towards-virtual-ip')
+    await upTwice(haproxy)
+    expect(await interimProxies(haproxy)).toEqual(['inactive', 'inactive', 'inactive'])
+  })
+
+  it('keep kube-proxy up to date if the change back stops before the proxies have moved', async () => {
+    await killedAt(['up', local], started('cluster/kubeadm'))
+    expect(await interimProxies(local)).toContain('active')
+    await reachNewService('towards-node-local')
+    await upTwice(local)
+    expect(await interimProxies(local)).toEqual(['inactive', 'inactive', 'inactive'])
   })
 
   it('are removed', () => down(name))
