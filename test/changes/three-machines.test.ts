@@ -69,7 +69,8 @@ describe('three machines for everything', () => {
     )
 
   it('keep kube-proxy up to date if the change to a virtual IP stops before it has moved', async () => {
-    await killedAt(['up', haproxy], started('balancer/settle'))
+    await killedAt(['up', haproxy], started('balancer/start'))
+    expect(await interimProxies(haproxy)).toContain('active')
     await reachNewService('towards-virtual-ip')
     await upTwice(haproxy)
     expect(await interimProxies(haproxy)).toEqual(['inactive', 'inactive', 'inactive'])
@@ -81,6 +82,25 @@ describe('three machines for everything', () => {
     await reachNewService('towards-node-local')
     await upTwice(local)
     expect(await interimProxies(local)).toEqual(['inactive', 'inactive', 'inactive'])
+  })
+
+  it('are removed', () => down(name))
+})
+
+describe('one control plane, and two workers that are the balancers', () => {
+  const plane = machine('m-1', 21, ['control-plane', 'etcd'])
+  const withWorkers = (roles: Role[]) => [plane, ...three(roles).slice(1)]
+  const haproxy = file(name, { machines: withWorkers(['worker', 'balancer']) }, 'workers-haproxy')
+  const local = file(
+    name,
+    { balancer: 'node-local', endpoint: { address: plane.address }, machines: withWorkers(['worker']) },
+    'workers-local',
+  )
+
+  it('change to a proxy on every node and back', async () => {
+    await ok(['up', haproxy])
+    expect(ids(await upTwice(local))).toContain('endpoint/from-nodes')
+    expect(ids(await upTwice(haproxy))).toContain('virtual-ip/one-holder')
   })
 
   it('are removed', () => down(name))
