@@ -84,6 +84,8 @@ describe('check', () => {
 
   it('passes after what an owner may do', async () => {
     await kubectl(file, 'create', 'quota', 'none', '-n', 'quorate-system', '--hard=pods=0')
+    // Admission ignores a quota until its controller has written the status.
+    await kubectl(file, 'wait', 'quota/none', '-n', 'quorate-system', '--for=jsonpath={.status.hard.pods}=0', '--timeout=120s')
     await kubectl(file, 'scale', 'deployment/coredns', '-n', 'kube-system', '--replicas=1')
     await kubectl(file, 'taint', 'node', 'w-2', 'dedicated=db:NoExecute')
     // CoreDNS runs only on workers.
