@@ -86,3 +86,7 @@ export const collectionPath = (apiVersion: string, resource: Resource, namespace
     : `${groupPath(apiVersion)}/${resource.plural}`
 
 export type { Resource }
+
+/** Kubernetes deletes such a Secret if its service account does not exist yet. */
+export const isAccountToken = ({ kind, type }: KubernetesObject): boolean =>
+  kind === 'Secret' && type === 'kubernetes.io/service-account-token'

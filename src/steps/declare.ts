@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events'
 import { until } from '../base/until.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import { isTransient } from '../client/kubernetes-error.js'
-import type { KubernetesObject } from '../client/kubernetes-object.js'
+import { isAccountToken, type KubernetesObject } from '../client/kubernetes-object.js'
 
 /** A new API server is slow while it fills its caches, and etcd may have an election. A late response is better than a failed run. */
 const callMs = 15_000
@@ -36,11 +36,12 @@ export const declareAll = async (
   // One signal ends many calls at once, so Node's warning about a listener leak does not apply.
   const own = signal && AbortSignal.any([signal])
   if (own) setMaxListeners(0, own)
-  const waves = [['Namespace'], ['CustomResourceDefinition'], undefined, ['DaemonSet'], ['Deployment']]
+  const waves = [['Namespace'], ['CustomResourceDefinition'], undefined, ['token'], ['DaemonSet'], ['Deployment']]
+  const kindOf = (object: KubernetesObject): string => (isAccountToken(object) ? 'token' : object.kind)
   const named = waves.flatMap((kinds) => kinds ?? [])
   for (const kinds of waves) {
     if (kinds?.includes('Deployment')) await beforeDeployments?.()
-    const wave = objects.filter((o) => (kinds ? kinds.includes(o.kind) : !named.includes(o.kind)))
+    const wave = objects.filter((o) => (kinds ? kinds.includes(kindOf(o)) : !named.includes(kindOf(o))))
     await Promise.all(wave.map((o) => declare(client, o, own)))
   }
 }

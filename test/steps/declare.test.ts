@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { ApiError } from '../../src/client/kubernetes.js'
 import { TransportError } from '../../src/client/transport.js'
+import { inWaves } from '../../src/features/addons/steps/apply.js'
 import { clusterObjects } from '../../src/render/addons.js'
 import { declareObjects } from '../../src/steps/cluster.js'
 import type { StepContext } from '../../src/steps/context.js'
@@ -48,6 +49,21 @@ describe('declaring', () => {
     expect(last('CustomResourceDefinition')).toBeLessThan(first('IPAddressPool'))
     for (const kind of ['ClusterRoleBinding', 'RoleBinding', 'Secret', 'ConfigMap', 'IPAddressPool'])
       expect(last(kind)).toBeLessThan(Math.min(first('Deployment'), first('DaemonSet')))
+  })
+})
+
+describe('the token of a service account', () => {
+  const account = { ...object, kind: 'ServiceAccount' }
+  const token = { ...object, kind: 'Secret', type: 'kubernetes.io/service-account-token' }
+
+  it('is declared when its account exists', async () => {
+    const api = server(refusal(503))
+    await declareAll(api, [account, token])
+    expect(api.said).toEqual(['ServiceAccount', 'Secret'])
+  })
+
+  it('follows its account also in an add-on', () => {
+    expect(inWaves([token, account]).filter((wave) => wave.length > 0)).toEqual([[account], [token]])
   })
 })
 

@@ -2,7 +2,7 @@ import { mapFewAtOnce } from '../../../base/few-at-once.js'
 import { until } from '../../../base/until.js'
 import { ApiError, fieldManager, type KubernetesClient, type KubernetesObject } from '../../../client/kubernetes.js'
 import { isTransient } from '../../../client/kubernetes-error.js'
-import { fullKindOf, nameOf } from '../../../client/kubernetes-object.js'
+import { fullKindOf, isAccountToken, nameOf } from '../../../client/kubernetes-object.js'
 import { problemError } from '../../../model/problem.js'
 import { requireApi } from '../../../steps/ask-api.js'
 import type { StepContext } from '../../../steps/context.js'
@@ -16,8 +16,10 @@ export const timeoutSecondsOf = ({ cluster }: StepContext): number => cluster.ad
 
 /** Kinds that others need come first, and kinds that need others last. */
 const order = [['Namespace', 'CustomResourceDefinition'], [], ['Deployment', 'DaemonSet', 'StatefulSet', 'Job', 'Pod'], ['APIService']]
-const rankOf = ({ kind }: KubernetesObject): number =>
-  kind.endsWith('WebhookConfiguration') ? 3 : (order.findIndex((kinds) => kinds.includes(kind)) + 1 || 2) - 1
+const rankOf = (object: KubernetesObject): number => {
+  if (object.kind.endsWith('WebhookConfiguration')) return 3
+  return isAccountToken(object) ? 2 : (order.findIndex((kinds) => kinds.includes(object.kind)) + 1 || 2) - 1
+}
 
 /** The objects in groups that can be applied in parallel. */
 export const inWaves = (objects: readonly KubernetesObject[]): KubernetesObject[][] =>
