@@ -24,6 +24,8 @@ export interface NodeAccess {
   isLab: boolean
   /** Folder with programs that are uploaded, but not installed yet. */
   programs: string
+  /** The free space on the disk with this folder below which the kubelet evicts pods. It cannot delete a pinned image instead. */
+  evictsBelow(folder: string): Promise<number>
 }
 
 const uploadPath = '/var/lib/quorate/install/loaded-image.tar'
@@ -33,17 +35,14 @@ const importMs = 1_800_000
 const copiesInContainerd = 4
 /** Stays free, so that an etcd member on the same disk can write while the image arrives. */
 const leastFreeBytes = 1024 ** 3
-/** With less free space, the kubelet of a host evicts pods (its default for imagefs.available), and it cannot delete a pinned image instead. */
-const leastFreeShare = 0.15
 
 /** Throws machine-disk-too-small. */
-const requireSpaceFor = async ({ machine, isLab }: NodeAccess, { sizeBytes }: LoadedImage): Promise<void> => {
-  const disk = isLab ? '0' : (await machine.sh('df -B1 --output=size /var/lib/containerd | tail -n 1', { timeoutMs: 30_000 })).stdout
+const requireSpaceFor = async ({ machine, evictsBelow }: NodeAccess, { sizeBytes }: LoadedImage): Promise<void> => {
   await requireSpace(machine, {
     '/var/lib/quorate': { bytes: sizeBytes, reserveBytes: leastFreeBytes },
     '/var/lib/containerd': {
       bytes: copiesInContainerd * sizeBytes,
-      reserveBytes: Math.max(leastFreeBytes, leastFreeShare * (Number(disk) || 0)),
+      reserveBytes: Math.max(leastFreeBytes, await evictsBelow('/var/lib/containerd')),
     },
   })
 }

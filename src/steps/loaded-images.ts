@@ -1,15 +1,20 @@
 import { readLoaded } from '../image/loaded.js'
 import { compareNode, type NodeAccess, reconcileNode } from '../image/on-node.js'
 import type { Fleet } from '../machine/fleet.js'
+import { pick } from '../machine/ssh-fleet.js'
+import type { Cluster } from '../model/cluster.js'
 import { errorText } from '../model/error-text.js'
 import { problem } from '../model/problem.js'
+import { evictionBytes } from './eviction.js'
 import { uploadDir } from './programs.js'
 import type { StepWork } from './step.js'
 
-export const nodeAccess = (fleet: Fleet, machine: string): NodeAccess => ({
+export const nodeAccess = ({ cluster, fleet }: { cluster: Cluster; fleet: Fleet }, machine: string): NodeAccess => ({
   machine: fleet.machine(machine),
   isLab: fleet.isLab,
   programs: `${uploadDir}/root/usr/local/bin`,
+  evictsBelow: async (folder) =>
+    fleet.isLab ? 0 : evictionBytes(cluster, pick(cluster.machines, machine), fleet.machine(machine), folder),
 })
 
 /** On a machine that has just booted, containerd is about to lock its store. */
@@ -22,7 +27,7 @@ const awaitContainerd = '! systemctl is-enabled -q containerd || systemctl start
 export const loadedImagesWork = (folder: string): StepWork => ({
   observe: async (ctx, machine) => {
     const difference = await readLoaded(folder)
-      .then((loaded) => compareNode(nodeAccess(ctx.fleet, machine), loaded))
+      .then((loaded) => compareNode(nodeAccess(ctx, machine), loaded))
       .catch(() => undefined)
     if (!difference) return { state: 'todo', reason: 'its images are not known yet' }
     const reasons = [
@@ -31,10 +36,10 @@ export const loadedImagesWork = (folder: string): StepWork => ({
     ]
     return reasons.length === 0 ? { state: 'done' } : { state: 'todo', reason: reasons.join(', ') }
   },
-  run: async ({ fleet, emit, signal }, machine) => {
+  run: async ({ cluster, fleet, emit, signal }, machine) => {
     try {
       await fleet.machine(machine).sh(awaitContainerd, { timeoutMs: 120_000, allowFailure: true })
-      await reconcileNode(nodeAccess(fleet, machine), folder, await readLoaded(folder), {
+      await reconcileNode(nodeAccess({ cluster, fleet }, machine), folder, await readLoaded(folder), {
         signal,
         onProgress: ({ name, sizeBytes: total }, bytes) =>
           emit({

@@ -4,6 +4,8 @@ import { compareNode, reconcileNode } from '../../src/image/on-node.js'
 import { readArchive } from '../../src/image/read-archive.js'
 import { FakeMachine } from '../../src/machine/fake.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
+import { nodeAccess } from '../../src/steps/loaded-images.js'
+import { released } from '../takeover/clusters.js'
 import { folders, makeImage } from './images.js'
 
 const folder = folders()
@@ -16,12 +18,12 @@ const loaded = await readLoaded(store)
 
 const gib = 1024 ** 3
 /** A host with a disk of 100 GiB. */
-const host = (listing: string, freeGiB = 50) => {
+const host = (listing: string, freeGiB = 50, config = {}) => {
   const spaces = ['quorate', 'containerd'].map((one) => `space /var/lib/${one} ${freeGiB * gib} /dev/sda /\n`).join('')
   const machine = new FakeMachine('w-1', '10.99.0.31', (script) => ({
-    stdout: script.includes('free-space.sh') ? spaces : script.startsWith('df ') ? `${100 * gib}\n` : listing,
+    stdout: script.includes('free-space.sh') ? spaces : script.startsWith('stat ') ? `${(100 * gib) / 4096} 4096\n` : listing,
   }))
-  return { machine, isLab: false, programs: '/programs' }
+  return nodeAccess({ cluster: { ...released, kubelet: { config } }, fleet: { isLab: false, machine: () => machine } }, 'w-1')
 }
 const row = (labels: string, has = digest) => `${name} application/vnd.oci.image.manifest.v1+json ${has} 1.0 KiB linux/amd64 ${labels}\n`
 const [pinned, other] = ['io.cri-containerd.pinned=pinned,quorate-loaded=true', `sha256:${'0'.repeat(64)}`]
@@ -36,7 +38,12 @@ it.each([
   expect((await compareNode(host(listing), { images: [], removed: [name] }))?.stale).toHaveLength(deletions)
 })
 
-it('a host gets no image that would make its kubelet evict pods', async () => {
-  await expect(reconcileNode(host('', 15), store, loaded, {})).rejects.toThrow(problemCodes['machine-disk-too-small'])
-  expect((await reconcileNode(host('', 16), store, loaded, {})).missing).toEqual(loaded.images)
+it.each([
+  [{}, 15],
+  [{ evictionHard: { 'imagefs.available': '30%' } }, 30],
+  [{ evictionSoft: { 'nodefs.available': '40Gi' } }, 40],
+  [{ evictionHard: { 'imagefs.available': '5%', 'nodefs.available': '2%' } }, 5],
+])('a host gets no image that would make its kubelet evict pods, with %j', async (config, gibs) => {
+  await expect(reconcileNode(host('', gibs, config), store, loaded, {})).rejects.toThrow(problemCodes['machine-disk-too-small'])
+  expect((await reconcileNode(host('', gibs + 1, config), store, loaded, {})).missing).toEqual(loaded.images)
 })

@@ -72,7 +72,8 @@ it('the bundle goes through an archive, and builds the cluster without the mirro
   renameSync(laptop.at('.cache'), laptop.at('former-cache'))
   await ok('bundle', 'import', 'bundle.tar')
   await ok('bundle', 'verify')
-  write({ kubelet: { config: { maxPods: 50 } } })
+  // The hosts share the disk of this computer, which may be nearly full.
+  write({ kubelet: { config: { maxPods: 50, evictionHard: { 'nodefs.available': '1Gi', 'imagefs.available': '1Gi' } } } })
   const built = await laptop.run(['apply', 'cluster.yaml'], { env: { QUORATE_RELEASES_URL: 'http://127.0.0.1:1' } })
   expect(built.exit, built.err).toBe(0)
   expect(built.err).not.toContain('not checked')

@@ -28,9 +28,9 @@ export const listImages = async (file: string | undefined, { emit }: VerbOptions
   const target = await findRunning(file, emit)
   const loaded = await readLoaded(target.state.images)
   const built = loaded.images.length > 0 ? await builtTarget(target) : undefined
-  const ask = async ({ lab, fleet }: Target, machine: string): Promise<string[] | undefined> => {
+  const ask = async ({ cluster, lab, fleet }: Target, machine: string): Promise<string[] | undefined> => {
     if (lab && !(await lab.isRunning(machine))) return undefined
-    return (await compareNode(nodeAccess(fleet, machine), loaded).catch(() => undefined))?.missing.map(({ name }) => name)
+    return (await compareNode(nodeAccess({ cluster, fleet }, machine), loaded).catch(() => undefined))?.missing.map(({ name }) => name)
   }
   const seen = built ? await Promise.all(nodes(built.cluster).map(async ({ name }) => ({ name, lacks: await ask(built, name) }))) : []
   await built?.fleet.close()

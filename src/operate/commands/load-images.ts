@@ -70,7 +70,7 @@ const reconcileNodes = async (
   { emit, signal }: ChangeOptions,
   removing: readonly string[],
 ): Promise<ImageChange['machines']> => {
-  const { cluster, lab, fleet, state } = target
+  const { cluster, lab, state } = target
   const loaded = await readLoaded(state.images)
   let lastMember: Promise<unknown> = Promise.resolve()
   const results = await Promise.all(
@@ -79,7 +79,7 @@ const reconcileNodes = async (
       const work = async (): Promise<boolean> => {
         if (lab && !(await lab.isRunning(machine)))
           throw problemError('machine-unreachable', { address, reason: 'it does not run' }, { machine })
-        const { missing, stale } = await reconcileNode(nodeAccess(fleet, machine), state.images, loaded, {
+        const { missing, stale } = await reconcileNode(nodeAccess(target, machine), state.images, loaded, {
           signal,
           removing,
           onProgress: ({ name, sizeBytes: total }, bytes) =>

@@ -10,6 +10,7 @@ import type { Machine } from '../../machine/machine.js'
 import { pick } from '../../machine/ssh-fleet.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Emit } from '../../model/event.js'
+import { evictionBytes } from '../../steps/eviction.js'
 import {
   type BundlePart,
   bundlePartOf,
@@ -22,7 +23,6 @@ import {
   uploadStamp,
 } from '../../steps/programs.js'
 import { adoptedStamp, stampPath } from '../../steps/stamp.js'
-import { evictionBytes } from './eviction.js'
 import { installPackages } from './install.js'
 
 const imageDir = '/var/lib/quorate/install'

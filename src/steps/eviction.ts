@@ -1,7 +1,7 @@
-import { isMapping, type Mapping } from '../../base/merge.js'
-import type { Machine } from '../../machine/machine.js'
-import type { Cluster, MachineSpec } from '../../model/cluster.js'
-import { defaultEviction, kubeletPartOf } from '../../render/kubelet-parts.js'
+import { isMapping, type Mapping } from '../base/merge.js'
+import type { Machine } from '../machine/machine.js'
+import type { Cluster, MachineSpec } from '../model/cluster.js'
+import { defaultEviction, kubeletPartOf } from '../render/kubelet-parts.js'
 
 const signals = ['nodefs.available', 'imagefs.available']
 
