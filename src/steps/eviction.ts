@@ -1,5 +1,6 @@
 import { isMapping, type Mapping } from '../base/merge.js'
 import type { Machine } from '../machine/machine.js'
+import { shellQuote } from '../machine/process.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { defaultEviction, kubeletPartOf } from '../render/kubelet-parts.js'
 
@@ -12,9 +13,13 @@ const bytesOf = (threshold: unknown, diskBytes: number): number => {
   return Number(number) * (binary ? 1024 : 1000) ** (unit ? 'KMGT'.indexOf(unit.toUpperCase()) + 1 : 0)
 }
 
+/** A folder that does not exist yet will be on the disk of its parent. */
+const sizeScript = (folder: string): string =>
+  `at=${shellQuote(folder)}; while [ ! -e "$at" ]; do at=$(dirname "$at"); done; stat --file-system --format='%b %S' "$at"`
+
 /** The free space on the disk with this folder below which the kubelet evicts pods. */
 export const evictionBytes = async (cluster: Cluster, spec: MachineSpec, machine: Machine, folder: string): Promise<number> => {
-  const { stdout } = await machine.exec(['stat', '--file-system', '--format=%b %S', folder], { timeoutMs: 30_000, allowFailure: true })
+  const { stdout } = await machine.sh(sizeScript(folder), { timeoutMs: 30_000 })
   const [blocks = 0, size = 0] = stdout.split(' ').map(Number)
   const { evictionHard, evictionSoft, mergeDefaultEvictionSettings } = kubeletPartOf(cluster, spec).config
   const given = (thresholds: unknown): Mapping => (isMapping(thresholds) ? thresholds : {})

@@ -21,7 +21,7 @@ const gib = 1024 ** 3
 const host = (listing: string, freeGiB = 50, config = {}) => {
   const spaces = ['quorate', 'containerd'].map((one) => `space /var/lib/${one} ${freeGiB * gib} /dev/sda /\n`).join('')
   const machine = new FakeMachine('w-1', '10.99.0.31', (script) => ({
-    stdout: script.includes('free-space.sh') ? spaces : script.startsWith('stat ') ? `${(100 * gib) / 4096} 4096\n` : listing,
+    stdout: script.includes('free-space.sh') ? spaces : script.includes('stat --file-system') ? `${(100 * gib) / 4096} 4096\n` : listing,
   }))
   return nodeAccess({ cluster: { ...released, kubelet: { config } }, fleet: { isLab: false, machine: () => machine } }, 'w-1')
 }

@@ -1,5 +1,8 @@
+import { execFileSync } from 'node:child_process'
+import { statfsSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { timingOf } from '../../src/config/timing.js'
+import { FakeMachine } from '../../src/machine/fake.js'
 import { pick } from '../../src/machine/ssh-fleet.js'
 import { expand } from '../../src/plan/expand.js'
 import { rollOut } from '../../src/plan/rollout.js'
@@ -40,8 +43,20 @@ it.each([
   [{ evictionHard: { 'nodefs.available': '2Gi' }, mergeDefaultEvictionSettings: false }, 2 * 1024 ** 3],
   [{ evictionSoft: { 'nodefs.available': '20%' } }, 20e9],
 ])('an upload leaves the space that the kubelet needs with %j', async (config, bytes) => {
-  const machine = { exec: async () => ({ stdout: '100000000 1000\n' }) }
+  const machine = new FakeMachine('w-1', '10.99.0.31', () => ({ stdout: '100000000 1000\n' }))
   expect(await evictionBytes({ ...adopted, kubelet: { config } }, pick(adopted.machines, 'w-1'), machine, '/var')).toBeCloseTo(bytes)
+})
+
+it('a folder that does not exist yet gets the threshold of the disk of its parent', async () => {
+  const machine = new FakeMachine('w-1', '10.99.0.31', (script) => ({ stdout: execFileSync('sh', ['-c', script], { encoding: 'utf8' }) }))
+  const { blocks, bsize } = statfsSync(import.meta.dirname)
+  const bytes = await evictionBytes(adopted, pick(adopted.machines, 'w-1'), machine, `${import.meta.dirname}/not here/yet`)
+  expect(bytes / (blocks * bsize)).toBeCloseTo(0.15)
+})
+
+it('a disk whose size cannot be read is an error, and no threshold of zero', async () => {
+  const machine = new FakeMachine('w-1', '10.99.0.31', () => ({ exit: 1, stderr: 'stat: Input/output error' }))
+  await expect(evictionBytes(adopted, pick(adopted.machines, 'w-1'), machine, '/var')).rejects.toThrow('Input/output error')
 })
 
 it('the kubelets of many workers restart one after another', () => {
