@@ -9,10 +9,11 @@
 #             name, file, health URL, digest of the command line, the previous URL, the previous digest, and when its file stays in any case:
 #             once the program was `ready`, or has `answered`
 #   units     units of quorate that start before the kubelet, separated by spaces
+#   with_etcd components that restart whenever etcd does, separated by spaces
 #   patience  time limit in seconds for a program to stop
 #   request_patience  the same for the programs other than etcd
 #   data_dir  data of the etcd member. Programs need longer to start with more data
-: "${trial:?}" "${changed?}" "${records:?}" "${programs:?}" "${units?}" "${patience:?}" "${data_dir:?}" "${request_patience:=$patience}"
+: "${trial:?}" "${changed?}" "${records:?}" "${programs:?}" "${units?}" "${with_etcd?}" "${patience:?}" "${data_dir:?}" "${request_patience:=$patience}"
 names=$(echo "$programs" | cut -d' ' -f1)
 mib=$({ du -sm "$data_dir/member/snap" 2>/dev/null || echo 0; } | cut -f 1)
 limit=$((90 + mib / 10))
@@ -76,6 +77,9 @@ end() {
 # restart NAME...: the kubelet is stopped. Programs that serve nobody have no requests to complete.
 restart() {
   serving='' broken='' member=''
+  # shellcheck disable=SC2046,SC2086 # lists
+  case " $* " in *" etcd "*) set -- $(printf '%s\n' "$@" $with_etcd | sort -u) ;; esac
+
   for one; do
     if [ "$one" = etcd ]; then member=etcd; elif [ -e "healthy/$one" ]; then serving="$serving $one"; else broken="$broken $one"; fi
   done

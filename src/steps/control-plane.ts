@@ -20,7 +20,7 @@ import type { StepContext } from './context.js'
 import { effectsOf } from './edits/compare.js'
 import { recordPath, withRecords } from './edits/last-written.js'
 import { requireOverwrite, setAsideFiles } from './edits/set-aside.js'
-import { healthGatesOf, idleGateOf, removeFormerGates } from './health-gates.js'
+import { hangsWithoutEtcd, healthGatesOf, idleGateOf, removeFormerGates } from './health-gates.js'
 import { type Stamp, stampOf, stampPath } from './stamp.js'
 import {
   digestsPath,
@@ -188,7 +188,11 @@ const restart = async (ctx: StepContext, machine: string, facts: MachineFacts, s
   // After a failed or killed restart, the previous configuration must not count as applied.
   await target.write([{ ...stamp.file, content: unfinished }])
   const promotes = await usesLearner(ctx, machine)
-  const failure = await restartStaticPods(target, outputs, { units: healthGatesOf(ctx, machine), awaitsApi: !promotes })
+  const failure = await restartStaticPods(target, outputs, {
+    units: healthGatesOf(ctx, machine),
+    awaitsApi: !promotes,
+    restartsApiWithEtcd: hangsWithoutEtcd(ctx, machine),
+  })
   if (failure) throw new ProblemError(failure)
   if (promotes) {
     await promote(ctx, pick(ctx.cluster.machines, machine))

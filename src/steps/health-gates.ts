@@ -1,4 +1,4 @@
-import { controlPlanes, hasEtcdPod } from '../model/cluster.js'
+import { controlPlanes, hasEtcdPod, topologyOf } from '../model/cluster.js'
 import type { MachineFacts } from '../model/observed.js'
 import { apiGateUnit, needsApiGate } from '../render/api-health-gate.js'
 import { etcdChecksUnit, needsEtcdChecks } from '../render/etcd-checks.js'
@@ -20,6 +20,14 @@ export const healthGatesOf = ({ cluster }: StepContext, machine: string): string
     ...lastingGates.flatMap(({ unit, isNeeded }) => (isNeeded(cluster, self) ? [unit] : [])),
   ]
 }
+
+/**
+ * Whether the API server of a machine accepts requests while its only etcd member is down. The
+ * kubelet creates the mirror pod of a static pod before it starts the containers, so it would wait
+ * for that API server instead of starting etcd.
+ */
+export const hangsWithoutEtcd = (ctx: StepContext, machine: string): boolean =>
+  topologyOf(ctx.cluster) === 'stacked' && !healthGatesOf(ctx, machine).includes(apiGateUnit)
 
 /** The name of a gate that should run, and does not. */
 export const idleGateOf = (ctx: StepContext, { machine, units }: MachineFacts): string | undefined =>

@@ -99,7 +99,7 @@ export const completeRestart = async (machine: Machine): Promise<{ failure?: Pro
 export const restartStaticPods = async (
   machine: Machine,
   outputs: readonly Output[],
-  { units, awaitsApi }: { units: readonly string[]; awaitsApi: boolean },
+  { units, awaitsApi, restartsApiWithEtcd }: { units: readonly string[]; awaitsApi: boolean; restartsApiWithEtcd: boolean },
 ): Promise<Problem | undefined> => {
   const changed = outputs.filter(({ action }) => action === 'write')
   const parameters = {
@@ -108,6 +108,7 @@ export const restartStaticPods = async (
     records: recordPath(''),
     programs: programLines(outputs, awaitsApi),
     units: units.join(' '),
+    with_etcd: restartsApiWithEtcd ? 'kube-apiserver' : '',
     patience: drainSeconds,
     request_patience: requestPatience(outputs),
     data_dir: etcdDataDir,
