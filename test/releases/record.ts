@@ -56,9 +56,15 @@ describe('lab', () => {
     const spec = {
       security: { profile: 'hardened' },
       metrics: { enabled: true },
+      endpoint: { address: '10.99.0.10', ipv6Address: 'fd00:10:99::10' },
+      network: { ipv6: {} },
+      etcd: { version: '3.6' },
       addons: { manifests: [manifest], charts: [{ name: 'app', path: 'chart' }] },
       // A drill evaluates no fault with a single etcd member.
-      machines: [1, 2, 3].map((n) => machine(`cp-${n}`, 20 + n, ['control-plane', 'etcd', 'balancer', 'worker'])),
+      machines: [1, 2, 3].map((n) => ({
+        ...machine(`cp-${n}`, 20 + n, ['control-plane', 'etcd', 'balancer', 'worker']),
+        ipv6Address: `fd00:10:99::2${n}`,
+      })),
     }
     const file = lab.file(name, spec)
     process.env.PATH = `${dirname(await findHelm())}:${process.env.PATH}`
