@@ -1,17 +1,22 @@
-import { nodes } from '../model/cluster.js'
+import { type Cluster, controlPlanes, nodes } from '../model/cluster.js'
 import { hasCoredns } from '../model/node.js'
 import type { PodFacts } from '../model/observed.js'
-import { dnsPlaces, dnsReplicasOf, dnsTolerations } from '../render/coredns.js'
+import { dnsLabels, dnsMayShareNode, dnsReplicasOf, dnsTolerations, prefersDnsOnWorkers } from '../render/coredns-scheduling.js'
 import { broken, type Claim, defineClaim, held, listed, unseen, withNote } from './claim.js'
 import { replicasOf } from './replicas.js'
 import { withOwnConfiguration } from './requirements.js'
 
-/** CoreDNS uses the label of its predecessor kube-dns. */
-const dnsLabels: Readonly<Record<string, string>> = { 'k8s-app': 'kube-dns' }
-
 /** The owner's pods may have the same label, to serve behind the same Service. */
 const isCoreDns = ({ namespace, name, labels }: PodFacts): boolean =>
   namespace === 'kube-system' && labels['k8s-app'] === 'kube-dns' && name.startsWith(`coredns-${labels['pod-template-hash'] ?? ''}`)
+
+/** The note for replicas that run on control planes, although the cluster has workers for them. */
+const describeFallback = (cluster: Cluster, dnsNodes: readonly string[]): string | undefined => {
+  const fallbacks = dnsNodes.filter((node) => controlPlanes(cluster).some(({ name }) => name === node))
+  if (fallbacks.length === 0 || !prefersDnsOnWorkers(cluster)) return undefined
+
+  return `CoreDNS runs on ${listed(fallbacks)}, so DNS queries would fail while all control planes are down. Once a worker can take it, applying the cluster file moves it back`
+}
 
 const replicas = defineClaim({
   id: 'dns/replicas',
@@ -25,7 +30,8 @@ const replicas = defineClaim({
     // Replicas beyond those of the file are the business of the owner or an autoscaler.
     const declared = Math.min(cluster.observed ? (dnsScale ?? 1) : dnsReplicasOf(cluster), dnsScale ?? Number.POSITIVE_INFINITY)
     const tolerated = ['CriticalAddonsOnly', 'node-role.kubernetes.io/control-plane', ...dnsTolerations(cluster).map(({ key }) => key)]
-    const deployed = { pods: observed.pods.filter(isCoreDns), declared, places: dnsPlaces(cluster), tolerated }
+    const mayShareNode = dnsMayShareNode(cluster)
+    const deployed = { pods: observed.pods.filter(isCoreDns), declared, places: nodes(cluster), tolerated, mayShareNode }
     const { wanted, ready, machines, isSpread, late } = replicasOf(cluster, observed, deployed)
     if (ready < wanted) {
       const why = late[0] ? `; ${late[0].name}: ${late[0].reason ?? late[0].phase}` : ''
@@ -33,10 +39,11 @@ const replicas = defineClaim({
       return broken('coredns-replicas-missing', `${ready} of ${wanted} ready${why}`, where[0] ? { machine: where[0], machines: where } : {})
     }
     // kubeadm leaves both replicas on the first node. That is a finding of `doctor`, and no failure.
-    if (!isSpread && !cluster.observed)
+    if (!isSpread && !cluster.observed && !mayShareNode)
       return broken('coredns-replicas-missing', `all replicas run on ${listed(machines)}`, machines[0] ? { machine: machines[0] } : {})
     const isAlone = machines.length === 1 && nodes(cluster).length > 1 && dnsReplicasOf(cluster) > 1
-    return withNote(held(`${ready} on ${listed(machines)}`), isAlone ? `CoreDNS runs only on ${listed(machines)}` : undefined)
+    const passed = withNote(held(`${ready} on ${listed(machines)}`), isAlone ? `CoreDNS runs only on ${listed(machines)}` : undefined)
+    return withNote(passed, describeFallback(cluster, machines))
   },
 })
 

@@ -18,6 +18,8 @@ interface Deployed {
   places: readonly MachineSpec[]
   /** Keys of taints. */
   tolerated?: readonly string[]
+  /** The scheduler puts all replicas on the nodes that are left, even if that is a single one. */
+  mayShareNode?: boolean
 }
 
 export interface Replicas {
@@ -33,7 +35,11 @@ export interface Replicas {
 }
 
 /** Expects no replica that has no place because the owner has cordoned or tainted nodes, and none that is stranded. */
-export const replicasOf = (cluster: Cluster, observed: Observed, { pods, declared, places, tolerated = [] }: Deployed): Replicas => {
+export const replicasOf = (
+  cluster: Cluster,
+  observed: Observed,
+  { pods, declared, places, tolerated = [], mayShareNode }: Deployed,
+): Replicas => {
   const active = pods.filter(isActive)
   const counted = active.filter((pod) => !isStranded(cluster, observed, pod))
   const ready = counted.filter((pod) => pod.ready)
@@ -44,7 +50,8 @@ export const replicasOf = (cluster: Cluster, observed: Observed, { pods, declare
   const usable = new Set([...open.map(({ name }) => name), ...machines]).size
   const isLost = (node: NodeFacts): boolean => node.ready === false && !cluster.machines.some(({ name }) => name === node.name)
   // The scheduler counts a node without a replica in the spread, so then each other node gets only one.
-  const room = open.length < places.length || observed.nodes.some(isLost) ? usable : declared
+  const hasClosedNodes = open.length < places.length || observed.nodes.some(isLost)
+  const room = hasClosedNodes && !(mayShareNode && open.length > 0) ? usable : declared
   const wanted = Math.max(1, Math.min(declared - (active.length - counted.length), room))
   const late = counted.filter((pod) => !pod.ready)
   return { wanted, ready: ready.length, machines, isSpread: machines.length >= Math.min(2, wanted, usable), late }

@@ -60,9 +60,23 @@ export class Placement {
 
   /** Reserves room for the pod on the first node that fits. False if there is none. */
   place(pod: Pod): boolean {
-    const found = this.#places.find(({ node, pods }) => this.#obstacle(pod, node, pods) === undefined)
+    const found = this.#firstFit(pod)
     found?.pods.push(pod)
     return found !== undefined
+  }
+
+  /** The first node that fits, if necessary after the preemption of other pods. */
+  findNode(pod: Pod): string | undefined {
+    return this.#firstFit(pod)?.node.metadata.name
+  }
+
+  /** The first node that fits without preemption. */
+  findNodeWithRoom(pod: Pod): string | undefined {
+    return this.findNode({ ...pod, spec: { ...pod.spec, preemptionPolicy: 'Never' } })
+  }
+
+  #firstFit(pod: Pod): { node: Node; pods: Pod[] } | undefined {
+    return this.#places.find(({ node, pods }) => this.#obstacle(pod, node, pods) === undefined)
   }
 
   /** Why each node does not fit, for example `w-1, w-2: not selected by its nodeSelector`. */

@@ -61,9 +61,12 @@ export const drillFaults = async (
     // Another wait would only prolong the overload.
     const overload = planned.control === 'must-hold' && failureOf(environment, planned, record.redundancy.claims, options)
     if (overload) return overload.problem
-    if (record.undoProof.proven && (record.redundancy.back || options.force)) continue
-    const lasting = await repair(environment, planned, options)
+
+    const isReverted = record.undoProof.proven && (record.redundancy.back || options.force)
+    const lasting = isReverted ? undefined : await repair(environment, planned, options)
     if (lasting) return lasting.problem
+
+    if (options.accepted.size === 0) await environment.restoreDns?.(options.signal)
   }
   return ended === undefined ? undefined : problemError('load-client-ended', { reason: ended }).problem
 }

@@ -37,6 +37,8 @@ export interface DrillEnvironment {
   check(only?: readonly string[]): Promise<CheckResult[]>
   /** Does not wait for the claims in `excused`. */
   waitForClaims(deadlineMs: number, signal: AbortSignal, excused?: ReadonlySet<string>): Promise<{ ok: boolean; results: CheckResult[] }>
+  /** Moves replicas of CoreDNS back that a fault has displaced. Reports a failure as a warning. */
+  restoreDns?(signal: AbortSignal): Promise<void>
   /** Sources that can list the stored keys under a prefix after a fault. */
   finalSources(prefix: string): FinalSource[]
   /** Hashes of the stores of all etcd members at the same revision. Empty if they could not be compared. */

@@ -31,7 +31,7 @@ import {
 } from '../model/cluster.js'
 import { inTurn, nothing, type Span, slowestOf, span, unbounded } from '../model/span.js'
 import type { Timing } from '../model/timing.js'
-import { keepsDnsOnWorkers } from '../render/coredns.js'
+import { prefersDnsOnWorkers } from '../render/coredns-scheduling.js'
 import type { Prediction } from '../report/drill-report.js'
 import { observedSpan } from './predict-observed.js'
 
@@ -149,7 +149,7 @@ const spanOf = (key: PredictionKey, cluster: Cluster): Span => {
         ? unbounded('pods on the control planes are lost too, and without the API they stay in their Services')
         : nothing('the API is gone until the revert; running pods and the rules for Services do not need it')
     case 'dns-without-api':
-      return keepsDnsOnWorkers(cluster) ? nothing('CoreDNS runs on workers') : unbounded('CoreDNS may run on a control plane')
+      return prefersDnsOnWorkers(cluster) ? nothing('CoreDNS runs on workers') : unbounded('CoreDNS may run on a control plane')
     case 'overload':
       return unbounded('answers may be late until the revert, but connections must be accepted')
     case 'probe-path-cut':
@@ -210,7 +210,14 @@ const headlineOf = (spec: FaultSpec, cluster: Cluster): Prediction => {
 }
 
 /** The prediction for the main class of clients of a fault, and the limits of the other classes. */
-export const predictFault = (spec: FaultSpec, cluster: Cluster): { headline: Prediction; budgets: Record<string, number | null> } => ({
-  headline: headlineOf(spec, cluster),
-  budgets: Object.fromEntries(Object.entries(spec.expects.also ?? {}).map(([probe, key]) => [probe, boundOf(spanOf(key, cluster))])),
-})
+export const predictFault = (
+  spec: FaultSpec,
+  cluster: Cluster,
+  { dnsOnControlPlane = false } = {},
+): { headline: Prediction; budgets: Record<string, number | null> } => {
+  const limitFor = (key: PredictionKey): number | null =>
+    key === 'dns-without-api' && dnsOnControlPlane ? null : boundOf(spanOf(key, cluster))
+  const limits = Object.entries(spec.expects.also ?? {}).map(([probe, key]) => [probe, limitFor(key)])
+
+  return { headline: headlineOf(spec, cluster), budgets: Object.fromEntries(limits) }
+}

@@ -372,6 +372,7 @@ export const problemCodes = {
   'component-rejects-setting': 'Q4510',
   'node-setting-ends-pods': 'Q4511',
   'component-switched-off': 'Q4512',
+  'coredns-would-preempt': 'Q4513',
   'component-flag-rejected': 'Q4520',
   'etcd-quota-too-small': 'Q4521',
   'encryption-change-unsafe': 'Q4522',

@@ -1,4 +1,4 @@
-import { all, type On, oneByOne, phase, type Rollout, type Stage } from './phases.js'
+import { all, dnsPlacementPhase, type On, oneByOne, phase, type Rollout, type Stage } from './phases.js'
 
 /** Maintenance repairs nothing, so pods, Services and DNS must work as before when the next machine changes. */
 const rollout: Rollout = { ...oneByOne, gate: [...oneByOne.gate, 'hosted/reached', ...oneByOne.podGate, 'nodes/services'], podGate: [] }
@@ -12,6 +12,6 @@ export const maintenanceStages = (id: string, title: string, does: string, on: O
   {
     id: 'claims',
     title: 'Health checks',
-    phases: [phase('claims/hold', 'all checks pass', 'cluster', [all(`${id}/machine`)], { awaits: true })],
+    phases: [phase('claims/hold', 'all checks pass', 'cluster', [all(`${id}/machine`)], { awaits: true }), dnsPlacementPhase],
   },
 ]

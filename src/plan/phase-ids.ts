@@ -20,6 +20,7 @@ export const phaseIds = [
   'cluster/plugin',
   'control-plane/answer',
   'control-plane/start',
+  'dns/placement',
   'etcd/initialise',
   'etcd/promote',
   'etcd/remove',

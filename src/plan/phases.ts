@@ -11,6 +11,7 @@ import {
   topologyOf,
   workers,
 } from '../model/cluster.js'
+import { hasCoredns } from '../model/node.js'
 import type { Lane, Risk } from '../model/plan.js'
 import type { PhaseId } from './phase-ids.js'
 
@@ -124,6 +125,11 @@ const afterOtherData = [same('restore/stop'), same('recovery/begin'), same('reco
 const afterRestore = [all('restore/stop')]
 const nodesTitle = 'nodes have their pod subnet, zone and taints'
 const isHosted = (cluster: Cluster): boolean => cluster.hosted !== undefined
+
+/** After the checks, because a replica may move only to a worker that works. */
+export const dnsPlacementPhase = phase('dns/placement', 'CoreDNS runs on its preferred nodes', 'cluster', [all('claims/hold')], {
+  applies: hasCoredns,
+})
 
 /** The first stage for lab machines. */
 export const labStage: Stage = {
@@ -387,6 +393,7 @@ export const coreStages = {
         ],
         { awaits: true },
       ),
+      dnsPlacementPhase,
     ],
   },
 } satisfies Record<string, Stage>

@@ -1,22 +1,14 @@
 import { imageOfProgram } from '../bundle/pins.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { timingOf } from '../config/timing.js'
-import { type Cluster, type MachineSpec, nodes } from '../model/cluster.js'
-import { type DeclaredTaint, hasCloud, hasCoredns, repellingTaints, uninitializedTaint } from '../model/node.js'
+import type { Cluster } from '../model/cluster.js'
+import { dnsReplicasOf, dnsScheduling, dnsLabels as labels } from './coredns-scheduling.js'
 import { environmentList } from './environment.js'
 import { filesAnnotation, versionAnnotation } from './files-annotation.js'
-import { controlPlaneTaint } from './kubeadm.js'
 import { dnsServiceIp } from './subnet.js'
 import { http2Environment } from './systemd.js'
 
-const labels = { 'k8s-app': 'kube-dns' }
 const namespace = 'kube-system'
-
-/** Number of replicas: at least two if there are two nodes, and one more for every 16 nodes, like the common autoscaler. */
-export const dnsReplicas = (nodeCount: number): number => Math.max(Math.min(2, nodeCount), Math.ceil(nodeCount / 16))
-
-/** The number in the file, or the one for the number of nodes if that is higher. */
-export const dnsReplicasOf = (cluster: Cluster): number => Math.max(cluster.dns.replicas, dnsReplicas(nodes(cluster).length))
 
 const forward = (domain: string, servers: readonly string[]): string => `    forward ${domain} ${servers.join(' ')} {
        max_concurrent 1000
@@ -53,52 +45,6 @@ ${forwards(dns)}
     loadbalance
 }
 `
-
-const isUntainted = (machine: MachineSpec): boolean => repellingTaints(machine).length === 0
-
-/**
- * The taints that CoreDNS tolerates besides kubeadm's. A cloud controller may need DNS to start. If the file taints every node, DNS must still
- * run somewhere.
- */
-export const dnsTolerations = (cluster: Cluster): DeclaredTaint[] => {
-  const taints = [
-    ...(hasCloud(cluster) ? [uninitializedTaint] : []),
-    ...(nodes(cluster).some(isUntainted) ? [] : nodes(cluster).flatMap(repellingTaints)),
-  ]
-  return [...new Map(taints.map((taint) => [JSON.stringify(taint), taint])).values()]
-}
-
-const plainWorkers = (cluster: Cluster): MachineSpec[] => nodes(cluster).filter(({ roles }) => !roles.includes('control-plane'))
-
-/** While all control planes are away, nothing removes a replica on one of them from the Service, so its share of the queries would be lost. */
-export const keepsDnsOnWorkers = (cluster: Cluster): boolean =>
-  hasCoredns(cluster) && !cluster.observed && plainWorkers(cluster).filter(isUntainted).length >= 2
-
-/** The machines that a replica may be scheduled to, if they have no taint. */
-export const dnsPlaces = (cluster: Cluster): MachineSpec[] => (keepsDnsOnWorkers(cluster) ? plainWorkers(cluster) : nodes(cluster))
-
-const onWorkers = {
-  nodeAffinity: {
-    requiredDuringSchedulingIgnoredDuringExecution: {
-      nodeSelectorTerms: [{ matchExpressions: [{ key: controlPlaneTaint.key, operator: 'DoesNotExist' }] }],
-    },
-  },
-}
-
-/**
- * The replicas must be on different machines. This is required, not only preferred, if there are enough machines; otherwise a drain could
- * stop DNS. Without minDomains, the first worker that joins would get all of them.
- */
-const spread = (cluster: Cluster): object[] => {
-  const selector = { labelSelector: { matchLabels: labels }, matchLabelKeys: ['pod-template-hash'] }
-  const enough = (dnsPlaces(cluster).filter(isUntainted).length || nodes(cluster).length) >= dnsReplicasOf(cluster)
-  const isForced = enough || (keepsDnsOnWorkers(cluster) && plainWorkers(cluster).every(isUntainted))
-  const required = { whenUnsatisfiable: 'DoNotSchedule', ...(keepsDnsOnWorkers(cluster) ? { minDomains: 2 } : {}) }
-  return [
-    { maxSkew: 1, topologyKey: 'kubernetes.io/hostname', ...(isForced ? required : { whenUnsatisfiable: 'ScheduleAnyway' }), ...selector },
-    { maxSkew: 1, topologyKey: 'topology.kubernetes.io/zone', whenUnsatisfiable: 'ScheduleAnyway', ...selector },
-  ]
-}
 
 const container = {
   imagePullPolicy: 'IfNotPresent',
@@ -155,17 +101,17 @@ const deployment = (cluster: Cluster): KubernetesObject => ({
   metadata: { name: 'coredns', namespace, labels },
   spec: {
     replicas: dnsReplicasOf(cluster),
-    strategy: { type: 'RollingUpdate', rollingUpdate: { maxUnavailable: 1 } },
+    // A replaced pod keeps its requests while it serves for another 5 s (lameduck). The next one is
+    // replaced only after that, so a rollout needs room for a single further pod.
+    strategy: { type: 'RollingUpdate', rollingUpdate: { maxUnavailable: 1, maxSurge: 0 } },
+    minReadySeconds: 10,
     selector: { matchLabels: labels },
     template: {
       metadata: { labels, annotations: { ...versionAnnotation('coredns'), ...forwardsAnnotation(cluster) } },
       spec: {
         priorityClassName: 'system-cluster-critical',
         serviceAccountName: 'coredns',
-        nodeSelector: { 'kubernetes.io/os': 'linux' },
-        ...(keepsDnsOnWorkers(cluster) ? { affinity: onWorkers } : {}),
-        topologySpreadConstraints: spread(cluster),
-        tolerations: [{ key: 'CriticalAddonsOnly', operator: 'Exists' }, controlPlaneTaint, ...dnsTolerations(cluster)],
+        ...dnsScheduling(cluster),
         containers: [
           {
             name: 'coredns',

@@ -7,12 +7,14 @@ import { askApiServer } from '../drain/access.js'
 import { makeMemberlistKey } from '../features/addons/steps/memberlist-key.js'
 import { poolLosses } from '../features/addons/steps/pool-losses.js'
 import { hasKubeProxy } from '../model/node.js'
+import type { Loss } from '../model/plan.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { clusterObjects } from '../render/addons.js'
 import { corednsObjects } from '../render/coredns.js'
 import { authorityAnnotation } from '../render/files-annotation.js'
 import { askApi, requireApi } from './ask-api.js'
 import type { StepContext } from './context.js'
+import { findPreemptionLosses } from './coredns/preemption.js'
 import { declareReviewed, type ObjectReview, type ObjectSet, reviewObjects, seenOf } from './edits/managed-objects.js'
 import { awaitKubeProxy } from './kube-proxy-first.js'
 import type { StepWork } from './step.js'
@@ -94,12 +96,17 @@ export const declareClusterObjects = async (ctx: StepContext, reviews: readonly 
     if (hasKubeProxy(ctx.cluster)) await awaitKubeProxy(ctx, reviews)
   })
 
+const findLosses = async (ctx: StepContext, client: KubernetesClient, reviews: readonly ObjectReview[]): Promise<Loss[]> => {
+  const losses = await Promise.all([poolLosses(client, reviews), findPreemptionLosses(ctx, reviews)])
+  return losses.flat()
+}
+
 /** kube-proxy, CoreDNS, the probe, and the roles that kubeadm would create. Server-side apply can be repeated. */
 export const declareObjects: StepWork = {
   observe: (ctx) =>
     askApi(ctx, async (client) => {
       const reviews = await reviewObjects(ctx, client, clusterSet(ctx))
-      const [seen, losses] = await Promise.all([seenOf(client, reviews), poolLosses(client, reviews)])
+      const [seen, losses] = await Promise.all([seenOf(client, reviews), findLosses(ctx, client, reviews)])
       return losses.length > 0 ? { ...seen, losses } : seen
     }),
   run: async (ctx) => {
@@ -108,7 +115,7 @@ export const declareObjects: StepWork = {
     if (ctx.cluster.loadBalancer) await makeMemberlistKey(client, set.objects, ctx.signal)
     await awaitAuthority(client, set.objects, ctx)
     const reviews = await askApiServer(ctx, (client) => reviewObjects(ctx, client, set))
-    const [loss] = ctx.acceptLoss ? [] : await askApiServer(ctx, (client) => poolLosses(client, reviews))
+    const [loss] = ctx.acceptLoss ? [] : await askApiServer(ctx, (client) => findLosses(ctx, client, reviews))
     if (loss) throw new ProblemError(loss.problem)
     await declareClusterObjects(ctx, reviews)
   },

@@ -10,7 +10,7 @@ import type { ObjectReview } from './edits/managed-objects.js'
 
 interface Workload extends KubernetesObject {
   spec?: { template?: unknown }
-  status?: { availableReplicas?: number; updatedNumberScheduled?: number; numberUnavailable?: number }
+  status?: { readyReplicas?: number; updatedNumberScheduled?: number; numberUnavailable?: number }
 }
 
 const path = '/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy'
@@ -20,8 +20,8 @@ const stallMs = 120_000
 const templateOf = (object: Workload | undefined): unknown => object?.spec?.template
 
 /** The template of a Deployment that serves gets a value, or loses one. */
-const replacesServingPods = ({ live, applied, wanted, written }: ObjectReview): boolean =>
-  Boolean((live as Workload | undefined)?.status?.availableReplicas) &&
+export const replacesServingPods = ({ live, applied, wanted, written }: ObjectReview): boolean =>
+  Boolean((live as Workload | undefined)?.status?.readyReplicas) &&
   (firstMissing(templateOf(live), templateOf(applied)) ?? firstMissing(templateOf(wanted), templateOf(written))) !== undefined
 
 /**

@@ -8,6 +8,7 @@ import type { Loss } from '../model/plan.js'
 import { problem } from '../model/problem.js'
 import { kubeletPartOf } from '../render/kubelet-parts.js'
 import { probeNamespace } from '../render/probe.js'
+import { corednsName } from './coredns/deployment.js'
 import { declaredLabels } from './node-settings.js'
 
 /**
@@ -68,8 +69,6 @@ export interface NodeChange {
   labels: Record<string, string>
 }
 
-const coredns = 'Deployment kube-system/coredns'
-
 /** The applications whose pods end because of the new taints, labels or kubelet settings of their nodes. */
 export const nodeLosses = async (client: NodeClient, cluster: Cluster, changes: readonly NodeChange[]): Promise<Loss[]> => {
   const threatened = changes
@@ -89,12 +88,12 @@ export const nodeLosses = async (client: NodeClient, cluster: Cluster, changes: 
     })
   })
   const dnsGoesOn = pods.some(
-    (pod) => applicationOf(pod) === coredns && pod.status?.phase === 'Running' && !ending.some((one) => one.pod === pod),
+    (pod) => applicationOf(pod) === corednsName && pod.status?.phase === 'Running' && !ending.some((one) => one.pod === pod),
   )
   const losses = new Map<string, Loss>()
   for (const { pod, node, cause } of ending) {
     const application = applicationOf(pod)
-    if (application === coredns && dnsGoesOn) continue
+    if (application === corednsName && dnsGoesOn) continue
     const refusal = problem('node-setting-ends-pods', { application, node, cause }, { machine: node })
     losses.set(`${application} ${node}`, { loses: controllerOf(pod) ? 'replica' : 'pod', application, problem: refusal })
   }

@@ -55,7 +55,7 @@ describe('what an owner may do is no failure', () => {
   it.each([
     [
       'a worker is drained',
-      /^$/,
+      /^CoreDNS runs on cp-1, so DNS queries would fail while all control planes are down/,
       (o) => {
         nodeOf(o, 'w-2').unschedulable = true
         podOf(o, 'coredns-1').node = 'cp-1'
@@ -165,6 +165,14 @@ describe('it hides no failure', () => {
     const { failed } = judge((o) => {
       nodeOf(o, 'cp-1').unschedulable = true
       podOf(o, 'coredns-1').ready = false
+    })
+    expect(failed).toEqual(['dns/replicas'])
+  })
+
+  it('of a replica that could run on a control plane, while the workers are tainted', () => {
+    const { failed } = judge((o) => {
+      for (const name of ['w-1', 'w-2']) taint(o, name, 'gpu', 'NoSchedule')
+      pending(o, 'coredns-1')
     })
     expect(failed).toEqual(['dns/replicas'])
   })

@@ -103,6 +103,7 @@ export const fakeWorld = (cluster: Cluster, emit: Emit = () => {}): World => {
     'cluster/kubeadm',
     'cluster/objects',
     'claims/hold',
+    'dns/placement',
   ]
   return {
     session: (readOnly = false, dataLost = []) => {

@@ -69,9 +69,9 @@ describe('expand', () => {
     expect(expand(host, bootstrap).some((s) => s.phase.startsWith('hosted/'))).toBe(false)
   })
 
-  it('ends with the claims', () => {
+  it('ends with the claims and the placement of CoreDNS', () => {
     for (const c of [stacked, cluster([machine('all', 21, 'control-plane', 'etcd', 'worker')], { balancer: 'external' })])
-      expect(expand(c, bootstrap).at(-1)?.id).toBe('claims/hold')
+      expect(expand(c, bootstrap).slice(-2)).toMatchObject([{ id: 'claims/hold' }, { id: 'dns/placement', needs: ['claims/hold'] }])
   })
 
   it('knows the ids of exactly the phases that these trees define in their areas, so that no dependency names a phase that never runs', () => {

@@ -8,10 +8,14 @@ const podOn = (workers, replicas = 2) =>
   corednsObjects({ ...demo, dns: { ...demo.dns, replicas }, machines: [...planes, ...workers] }).find(({ kind }) => kind === 'Deployment')
     .spec.template.spec
 
-it.each([2, 3])('keeps %i replicas off the control planes, and on both of two workers', (replicas) => {
+it.each([
+  [2, 1],
+  [3, 2],
+])('prefers two workers for %i replicas, with at most %i on each', (replicas, maxSkew) => {
   const { affinity, topologySpreadConstraints } = podOn([worker(1), worker(2)], replicas)
   expect(JSON.stringify(affinity)).toContain('"key":"node-role.kubernetes.io/control-plane","operator":"DoesNotExist"')
-  expect(topologySpreadConstraints[0]).toMatchObject({ whenUnsatisfiable: 'DoNotSchedule', minDomains: 2 })
+  expect(JSON.stringify(affinity)).not.toContain('required')
+  expect(topologySpreadConstraints[0]).toMatchObject({ whenUnsatisfiable: 'DoNotSchedule', minDomains: 2, maxSkew })
 })
 
 it('uses the control planes if fewer than two workers accept a replica', () => {

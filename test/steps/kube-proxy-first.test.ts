@@ -22,7 +22,7 @@ const declared = async (status, { down = 0, coredns = {}, written = [], wanted =
   }
   const daemonSet = live('DaemonSet', 'kube-proxy')
   const found = {
-    'deployments/coredns': () => ({ ...live('Deployment', 'coredns'), spec: {}, status: { availableReplicas: 2 }, ...coredns }),
+    'deployments/coredns': () => ({ ...live('Deployment', 'coredns'), spec: {}, status: { readyReplicas: 2 }, ...coredns }),
     'daemonsets/kube-proxy': () => ({
       ...daemonSet,
       metadata: { ...daemonSet.metadata, generation: 2 },

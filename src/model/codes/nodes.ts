@@ -57,6 +57,16 @@ the version of Kubernetes.`,
 say. A DaemonSet leaves a node whose labels it no longer selects. A kubelet that restarts ends the pods beyond its maxPods.`,
     exit: 1,
   },
+  'Q4513 coredns-would-preempt': {
+    title: 'No room for a new pod of CoreDNS',
+    message: 'no node has room for a new pod of CoreDNS, so it would preempt other pods, such as one of {application} on {node}',
+    remedy: 'make room on a node, or lower the requests in spec.dns.resources; or add --accept-loss',
+    explain: `CoreDNS has a higher priority than applications. If no node has room for its requests, the scheduler terminates other
+pods. A change of CoreDNS needs room for one further pod, because the previous one serves until it has terminated.
+
+To see what is requested on each node: quorate kubectl describe nodes`,
+    exit: 1,
+  },
   'Q5620 node-not-initialised': {
     title: 'The cloud controller has not initialised a node',
     message: '{evidence}',

@@ -12,6 +12,7 @@ import type { ObserveOptions } from '../../observe/cluster-facts.js'
 import { awaitApi } from '../../steps/control-plane.js'
 import type { StepWork } from '../../steps/step.js'
 import { currentAccess, type Session } from '../access/session.js'
+import { finalChecks } from './dns-placement.js'
 
 const deadlineMs = 240_000
 /** On loaded machines, a wait goes on while the cluster makes progress, but not longer than this. */
@@ -89,9 +90,9 @@ export const claimsWork = (session: Session, { changed, hold, only, before = [] 
   },
 })
 
-/** The last step of maintenance: a reboot, or the update of one component. */
-export const claimsAfterMaintenance = (session: Session, hold: ClaimsWorkOptions['hold'] = () => {}): StepWork =>
-  claimsWork(session, { changed: () => true, hold, only: claimsWithoutVersions(session.cluster) })
+/** The last stage of maintenance: a reboot, or the update of one component. */
+export const claimsAfterMaintenance = (session: Session, hold: ClaimsWorkOptions['hold'] = () => {}): Record<string, StepWork> =>
+  finalChecks(session, claimsWork(session, { changed: () => true, hold, only: claimsWithoutVersions(session.cluster) }))
 
 /** How long a gate waits without progress: the time that an API server needs to start. */
 const gateMs = 120_000

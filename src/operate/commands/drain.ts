@@ -1,6 +1,7 @@
 import { uncordon } from '../../drain/cordon.js'
 import type { Drained, DrainOptions } from '../../drain/drain.js'
 import { pick } from '../../machine/ssh-fleet.js'
+import { rebalanceAfterUncordon } from '../../steps/coredns/rebalance.js'
 import { drainOnRequest } from '../../steps/drain.js'
 import { takeBack } from '../../steps/fence.js'
 import type { Seen } from '../../steps/step.js'
@@ -49,7 +50,10 @@ export const uncordonMachine = async (file: string | undefined, name: string, op
   pick(target.cluster.machines, name)
   const run = async ({ session }: Context): Promise<boolean> => {
     const { ctx } = await session()
-    return [await takeBack(ctx, name), await uncordon(ctx, name)].includes(true)
+    const changed = [await takeBack(ctx, name), await uncordon(ctx, name)].includes(true)
+
+    if (changed) await rebalanceAfterUncordon(ctx, name)
+    return changed
   }
   const intent = { kind: 'operation', machines: [name] } as const
   const step = { id: `nodes/uncordon/${name}`, title: 'node accepts new pods', machine: name }

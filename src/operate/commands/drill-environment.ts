@@ -25,6 +25,7 @@ import type { ComputerFacts } from '../../report/drill-report.js'
 import type { Session } from '../access/session.js'
 import { observing } from '../change/claims-work.js'
 import { measuredCluster } from '../change/measured-cluster.js'
+import { trackDnsPlacement } from './drill-dns.js'
 
 /** A long interval, because checks take processor time that the cluster needs to recover. */
 const claimsEveryMs = 1000
@@ -70,6 +71,7 @@ export const drillEnvironment = async (session: Session, scope: DrillScope, prob
   const run = newRun()
   const namespace = namespaceOf(run)
   const { kernels, ...tools } = await inspect(scope)
+  const dns = await trackDnsPlacement(session.ctx, () => dnsNodes(connections.anyServer))
   return {
     cluster,
     timing: session.ctx.timing,
@@ -78,7 +80,8 @@ export const drillEnvironment = async (session: Session, scope: DrillScope, prob
     ...(lab ? {} : { hostsNow: async () => ({ ...tools, dns: await dnsNodes(connections.anyServer).catch(() => []) }) }),
     suspendedMs,
     mayHold: hasVirtualIp(cluster) ? balancers(cluster).map((m) => m.name) : [],
-    predict: (spec) => predictFault(spec, cluster),
+    predict: (spec) => predictFault(spec, cluster, { dnsOnControlPlane: dns.isOnControlPlane }),
+    restoreDns: dns.restore,
     check: (only) => (only ? checkCluster({ ...looking, only }) : checkWhenCalm(looking)),
     waitForClaims: (deadlineMs, signal, excused) => {
       const accepts = ({ id, verdict }: CheckResult): boolean => verdict === 'True' || excused?.has(id) === true

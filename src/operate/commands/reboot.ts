@@ -44,7 +44,7 @@ export interface Rebooted {
 }
 
 /** `away` receives the interval in which each machine is out of service. */
-const treeOf = (names: readonly string[], reboots: Reboots, claims: StepWork, away: Interval[] = [], locked?: HostsLocked): Tree => {
+const treeOf = (names: readonly string[], reboots: Reboots, claims: Tree['work'], away: Interval[] = [], locked?: HostsLocked): Tree => {
   const work = rebootWork(reboots)
   const run: StepWork['run'] = async (ctx, machine) => {
     const time = { label: machine, fromMs: monotonicMs(), toMs: Number.POSITIVE_INFINITY }
@@ -53,7 +53,7 @@ const treeOf = (names: readonly string[], reboots: Reboots, claims: StepWork, aw
     await (locked?.whileRebooting?.(machine, reboot) ?? reboot())
     time.toMs = monotonicMs()
   }
-  return { stages: rebootStages(new Set(names)), work: { 'reboot/machine': { ...work, run }, 'claims/hold': claims } }
+  return { stages: rebootStages(new Set(names)), work: { 'reboot/machine': { ...work, run }, ...claims } }
 }
 
 /** What runs now, but would not start again. */

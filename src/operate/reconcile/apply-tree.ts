@@ -12,6 +12,7 @@ import type { Session } from '../access/session.js'
 import { type ClaimsWorkOptions, claimsWork, firstAnswer } from '../change/claims-work.js'
 import type { Context } from '../change/context.js'
 import { type Contribution, treeOf } from '../change/contribution.js'
+import { finalChecks } from '../change/dns-placement.js'
 import type { Tree } from '../change/engine.js'
 import type { PlanOptions } from '../options.js'
 import { backupBeforeEtcdVersion } from './change-etcd-version.js'
@@ -98,5 +99,5 @@ const controlPlanes = (session: Session): Contribution => ({
 
 const healthChecks = (session: Session, claims: ClaimsWorkOptions): Contribution => ({
   stages: [core.healthChecks],
-  work: { 'claims/hold': claimsWork(session, claims) },
+  work: finalChecks(session, claimsWork(session, claims)),
 })

@@ -47,7 +47,8 @@ export const addons = async (
   const keepsSwitchedOff = { 'cluster/objects': declareObjects }
   // A network plugin among the add-ons may not work until `apply` gives it a new endpoint. Then failed checks must not keep the change from
   // being recorded, because `apply` refuses to leave the recorded machines all at once.
-  if (scope === 'none') return { work: keepsSwitchedOff, mayFail: podsMayNeedAddons(session.cluster) ? ['claims/hold'] : [] }
+  if (scope === 'none')
+    return { work: keepsSwitchedOff, mayFail: podsMayNeedAddons(session.cluster) ? ['claims/hold', 'dns/placement'] : [] }
 
   // Any command can complete the first build, which may need an add-on for the pod network.
   const isWhole = scope === 'all' || !(await readApplied(session.state))

@@ -1,7 +1,7 @@
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import { type Cluster, nodes } from '../../../model/cluster.js'
 import { repellingTaints } from '../../../model/node.js'
-import { dnsTolerations } from '../../../render/coredns.js'
+import { dnsTolerations } from '../../../render/coredns-scheduling.js'
 
 /** Software that one switch of spec.addons installs. Its programs and images are those with `only: NAME` in bundle/bundle.yaml. */
 export interface Addon {

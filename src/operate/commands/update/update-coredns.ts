@@ -1,6 +1,6 @@
 import { nodes } from '../../../model/cluster.js'
 import { hasCoredns } from '../../../model/node.js'
-import { corednsEffects, observeCoredns, replaceCoredns } from '../../../steps/coredns-version.js'
+import { corednsEffects, observeCoredns, replaceCoredns } from '../../../steps/coredns/version.js'
 import { isNewer, updateText } from '../../../steps/newer-version.js'
 import { programsOf } from '../../reconcile/bundle.js'
 import { bundlesOf } from '../../reconcile/bundles.js'

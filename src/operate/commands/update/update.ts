@@ -6,7 +6,6 @@ import { problemError } from '../../../model/problem.js'
 import { maintenanceStages } from '../../../plan/maintenance-phases.js'
 import type { On } from '../../../plan/phases.js'
 import { parseProbes } from '../../../probes/application/probe.js'
-import type { StepWork } from '../../../steps/step.js'
 import { reachedAs, type Target, targetOf } from '../../access/place.js'
 import { requireRunning } from '../../access/running.js'
 import { findRunning } from '../../access/target.js'
@@ -46,11 +45,11 @@ const findCluster = async (file: string | undefined, component: Component, { emi
   return targetOf(reachedAs(target.cluster, applied.cluster), target.state.place)
 }
 
-const treeOf = (component: Component, { machines, work }: ComponentUpdate, claims: StepWork): Tree => {
+const treeOf = (component: Component, { machines, work }: ComponentUpdate, claims: Tree['work']): Tree => {
   const isOfCluster = machines.some(({ machine }) => machine === undefined)
   const on: On = isOfCluster ? 'cluster' : (cluster) => cluster.machines.filter(({ name }) => machines.some((one) => one.machine === name))
   const stages = maintenanceStages('update', updates[component].title, 'is updated', on)
-  return { stages, work: { 'update/machine': work, 'claims/hold': claims } }
+  return { stages, work: { 'update/machine': work, ...claims } }
 }
 
 /** Finds out once what to do, which waits for an interrupted command. Requires a healthy cluster, unless the update continues. */

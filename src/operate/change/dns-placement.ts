@@ -1,0 +1,44 @@
+import { askApiServer } from '../../drain/access.js'
+import { askApi } from '../../steps/ask-api.js'
+import { findDeployment, isRollingOut, waitForDeployment } from '../../steps/coredns/deployment.js'
+import { findReplicaToMove, rebalanceCoredns } from '../../steps/coredns/rebalance.js'
+import type { StepWork } from '../../steps/step.js'
+import type { Session } from '../access/session.js'
+
+/** If these checks fail, a new replica may not work where the present one does. */
+const requiredChecks = /^(dns|nodes|workload)\//
+
+/**
+ * Completes a rollout of CoreDNS, and moves its replicas back to the workers. `checks` has passed
+ * before, and runs again after each of the two.
+ */
+const dnsPlacementWork = ({ excused }: Session, checks: StepWork): StepWork => ({
+  observe: async (ctx) => {
+    const isDegraded = Boolean(excused?.workers.length) || Object.keys(excused?.claims ?? {}).some((id) => requiredChecks.test(id))
+    if (isDegraded) return { state: 'done' }
+
+    return askApi(ctx, async (client) => {
+      const [deployment, replica] = await Promise.all([findDeployment(client), findReplicaToMove(ctx)])
+      if (deployment && isRollingOut(deployment)) return { state: 'todo', reason: 'its pods are being replaced' }
+
+      return replica ? { state: 'todo', reason: `a replica moves from ${replica.spec?.nodeName} to a free worker` } : { state: 'done' }
+    })
+  },
+
+  run: async (ctx, machine) => {
+    const deployment = await askApiServer(ctx, findDeployment)
+    if (deployment && isRollingOut(deployment)) {
+      await waitForDeployment(ctx, (current) => !isRollingOut(current))
+      await checks.run(ctx, machine)
+    }
+
+    const moved = await rebalanceCoredns(ctx)
+    if (moved > 0) await checks.run(ctx, machine)
+  },
+})
+
+/** The work of the last stage of a change, by phase. */
+export const finalChecks = (session: Session, checks: StepWork): Record<string, StepWork> => ({
+  'claims/hold': checks,
+  'dns/placement': dnsPlacementWork(session, checks),
+})

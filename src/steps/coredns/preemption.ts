@@ -1,0 +1,82 @@
+import type { ApiAccess } from '../../drain/access.js'
+import { Placement } from '../../drain/placement.js'
+import { applicationOf, isLeaving, isMovable, type Pod } from '../../drain/pods.js'
+import { recentWorkloads, type Workloads } from '../../drain/workloads.js'
+import type { Cluster } from '../../model/cluster.js'
+import type { Loss } from '../../model/plan.js'
+import { problem } from '../../model/problem.js'
+import { maxDnsReplicasPerNode } from '../../render/coredns-scheduling.js'
+import type { ObjectReview } from '../edits/managed-objects.js'
+import { nameOf } from '../edits/object-record.js'
+import { replacesServingPods } from '../kube-proxy-first.js'
+import { corednsName, type Deployment, isCorednsPod } from './deployment.js'
+
+/** The value of the PriorityClass system-cluster-critical. */
+const criticalPriority = 2_000_000_000
+
+export interface Rollout {
+  /** A pod of the desired template. */
+  pod: Pod
+  replicas: number
+  /** False if the present replicas stay, and only further ones start. */
+  replacesPods: boolean
+  maxPerNode: number | undefined
+}
+
+/**
+ * Simulates a rollout of CoreDNS. Each new replica is scheduled while the one that it replaces is
+ * still terminating. Returns the node on which the scheduler would have to preempt pods, if any.
+ */
+export const findPreemptedNode = (
+  workloads: Workloads,
+  { pod, replicas, replacesPods, maxPerNode = replicas }: Rollout,
+): string | undefined => {
+  const otherPods = workloads.pods.filter((other) => !isCorednsPod(other))
+  const present = workloads.pods.filter((other) => isCorednsPod(other) && !isLeaving(other))
+  const outdated = replacesPods ? present : []
+  const updated = replacesPods ? [] : present
+
+  const isAtLimit = (node: string): boolean => updated.filter(({ spec }) => spec?.nodeName === node).length >= maxPerNode
+
+  while (updated.length < replicas) {
+    const excluded = workloads.nodes.map(({ metadata }) => metadata.name).filter(isAtLimit)
+    const placement = new Placement({ ...workloads, pods: [...otherPods, ...outdated, ...updated] }, excluded)
+    const spec = { ...pod.spec, priority: criticalPriority }
+
+    const nodeName = placement.findNodeWithRoom(pod)
+    if (nodeName === undefined) return placement.findNode({ ...pod, spec })
+
+    updated.push({ ...pod, spec: { ...spec, nodeName } })
+    outdated.shift()
+  }
+
+  return undefined
+}
+
+/**
+ * The applications that could lose a pod, because a new replica of CoreDNS fits nowhere without
+ * preemption. None while DNS is down: its repair goes first.
+ */
+export const findPreemptionLosses = async (ctx: ApiAccess & { cluster: Cluster }, reviews: readonly ObjectReview[]): Promise<Loss[]> => {
+  const review = reviews.find(({ wanted }) => nameOf(wanted) === corednsName)
+  const live = review?.live as Deployment | undefined
+  if (!review || !live?.status?.readyReplicas) return []
+
+  // If the owner has scaled the Deployment, quorate does not declare its replicas.
+  const { replicas = live.spec.replicas } = (review.applied as Deployment).spec
+  const replacesPods = replacesServingPods(review)
+  if (!replacesPods && replicas <= live.spec.replicas) return []
+
+  const { metadata, spec } = (review.wanted as Deployment).spec.template
+  const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { ...metadata, name: 'coredns', namespace: 'kube-system' }, spec }
+  const workloads = await recentWorkloads(ctx)
+  const node = findPreemptedNode(workloads, { pod, replicas, replacesPods, maxPerNode: maxDnsReplicasPerNode(ctx.cluster) })
+  if (node === undefined) return []
+
+  const [victim] = workloads.pods
+    .filter((other) => other.spec?.nodeName === node && isMovable(other) && !isCorednsPod(other))
+    .sort((a, b) => (a.spec?.priority ?? 0) - (b.spec?.priority ?? 0))
+  const application = victim ? applicationOf(victim) : 'a DaemonSet'
+
+  return [{ loses: 'replica', application, problem: problem('coredns-would-preempt', { application, node }, { machine: node }) }]
+}

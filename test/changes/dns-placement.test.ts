@@ -1,0 +1,99 @@
+import { expect, it } from 'vitest'
+import { thousandthsOf } from '../../src/base/quantity.js'
+import { isReady } from '../../src/client/kubernetes-object.js'
+import { requestsOf } from '../../src/drain/requests.js'
+import { clusters, machine } from '../lab/clusters.js'
+import { inOrder } from '../lab/in-order.js'
+
+inOrder()
+
+const name = 't-dns-placement'
+const lab = clusters(name)
+const workers = ['w-1', 'w-2']
+const machines = [
+  machine('cp-1', 21, ['control-plane', 'etcd', 'balancer']),
+  machine('w-1', 31, ['worker']),
+  machine('w-2', 32, ['worker']),
+]
+
+const fileWithLimit = (memory) => lab.file(name, { machines, dns: { resources: { requests: { cpu: '100m' }, limits: { memory } } } })
+const file = fileWithLimit('170Mi')
+const kubectl = async (...args) => (await lab.kubectl(file, ...args)).out
+const get = async (...args) => JSON.parse(await kubectl('get', ...args, '-o', 'json'))
+
+const dnsPods = async () => (await get('pods', '-n', 'kube-system', '-l', 'k8s-app=kube-dns')).items
+const serving = (pods) => pods.filter((pod) => isReady(pod) && !pod.metadata.deletionTimestamp)
+const dnsNodes = async () =>
+  serving(await dnsPods())
+    .map(({ spec }) => spec.nodeName)
+    .sort()
+const applications = async () => serving((await get('pods')).items).map(({ metadata }) => metadata.name)
+
+/** Starts a pod whose requests leave 50m of CPU on the node. */
+const fillNode = async (nodeName) => {
+  await expect.poll(dnsPods).toHaveLength(2)
+
+  const { items: pods } = await get('pods', '-A', `--field-selector=spec.nodeName=${nodeName},status.phase=Running`)
+  const requested = pods.reduce((sum, pod) => sum + (requestsOf(pod).get('cpu') ?? 0), 0)
+  const free = thousandthsOf((await get('node', nodeName)).status.allocatable.cpu) - requested
+
+  const { image } = (await get('daemonset', 'probe', '-n', 'quorate-system')).spec.template.spec.containers[0]
+  const container = { name: 'db', image, args: ['pause'], resources: { requests: { cpu: `${free - 50}m` } } }
+  const pod = { apiVersion: 'v1', kind: 'Pod', metadata: { name: `db-${nodeName}` }, spec: { nodeName, containers: [container] } }
+
+  await kubectl('apply', '-f', lab.write('pod', JSON.stringify(pod)))
+  await expect.poll(applications).toContain(pod.metadata.name)
+}
+
+it('a new cluster has CoreDNS on its workers', async () => {
+  await lab.upTwice(file)
+
+  expect(await dnsNodes()).toEqual(workers)
+})
+
+it('a replica runs on the control plane while a worker is drained', async () => {
+  await lab.ok(['machine', 'drain', 'w-1', '--file', file])
+  await expect.poll(dnsNodes).toEqual(['cp-1', 'w-2'])
+
+  await lab.ok(['machine', 'uncordon', 'w-1', '--file', file])
+  expect(await dnsNodes()).toEqual(workers)
+})
+
+it('it returns to a worker that has rebooted', async () => {
+  await lab.ok(['machine', 'reboot', 'w-2', '--file', file])
+
+  expect(await dnsNodes()).toEqual(workers)
+})
+
+it('both replicas run on the control plane while the workers are tainted, and check says so', async () => {
+  await kubectl('taint', 'node', ...workers, 'gpu=yes:NoSchedule')
+  await lab.ok(['machine', 'reboot', ...workers, '--file', file])
+
+  expect(await dnsNodes()).toEqual(['cp-1', 'cp-1'])
+  expect((await lab.ok(['check', file])).out).toContain('CoreDNS runs on cp-1')
+  await lab.settled(file)
+})
+
+it('up moves them back when the taints are gone', async () => {
+  await kubectl('taint', 'node', ...workers, 'gpu-')
+  await lab.upTwice(file)
+
+  expect(await dnsNodes()).toEqual(workers)
+})
+
+it('a change of CoreDNS preempts no pod on full workers', async () => {
+  for (const worker of workers) await fillNode(worker)
+  await lab.upTwice(fileWithLimit('200Mi'))
+
+  expect(await applications()).toEqual(['db-w-1', 'db-w-2'])
+  expect(await dnsNodes()).toEqual(workers)
+  expect(serving(await dnsPods()).map(({ spec }) => spec.containers[0].resources.limits.memory)).toEqual(['200Mi', '200Mi'])
+})
+
+it('it is refused if no node has room', async () => {
+  await fillNode('cp-1')
+  const { exit, err } = await lab.run(['up', fileWithLimit('220Mi')])
+
+  expect([exit, err]).toEqual([1, expect.stringContaining('Q4513')])
+  expect(await applications()).toEqual(['db-cp-1', 'db-w-1', 'db-w-2'])
+})

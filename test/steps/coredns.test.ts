@@ -1,0 +1,89 @@
+import { describe, expect, it } from 'vitest'
+import { predictFault } from '../../src/drill/predict.js'
+import { faultTable } from '../../src/faults/table.js'
+import { corednsObjects } from '../../src/render/coredns.js'
+import { findPreemptedNode } from '../../src/steps/coredns/preemption.js'
+import { chooseReplicaToMove } from '../../src/steps/coredns/rebalance.js'
+import { demo } from '../demo.js'
+
+const { template } = corednsObjects(demo).find(({ kind }) => kind === 'Deployment').spec
+const conditions = (status = 'True') => [{ type: 'Ready', status }]
+const requesting = (cpu) => ({ containers: [{ resources: { requests: { cpu } } }] })
+
+const node = (name, spec = {}) => ({
+  metadata: { name, labels: { 'kubernetes.io/os': 'linux' } },
+  spec,
+  status: { conditions: conditions(), allocatable: { cpu: '1', memory: '4Gi', pods: '110' } },
+})
+
+const replica = (nodeName, spec = {}, ready = 'True') => ({
+  metadata: {
+    name: `coredns-abc-${nodeName}`,
+    namespace: 'kube-system',
+    labels: { 'pod-template-hash': 'abc' },
+    ownerReferences: [{ kind: 'ReplicaSet', name: 'coredns-abc', controller: true }],
+  },
+  spec: { ...template.spec, priority: 2_000_000_000, nodeName, ...spec },
+  status: { conditions: conditions(ready) },
+})
+
+const application = (nodeName, cpu) => ({ metadata: { name: `db-${nodeName}` }, spec: { nodeName, ...requesting(cpu) } })
+const workloads = (pods, lastNode = {}) => ({ nodes: [node('cp-1'), node('w-1'), node('w-2', lastNode)], pods, volumes: [], budgets: [] })
+
+describe('a rollout of CoreDNS on full workers', () => {
+  const full = [replica('w-1'), replica('w-2'), application('w-1', '850m'), application('w-2', '850m')]
+  const rollout = { pod: template, replicas: 2, replacesPods: true, maxPerNode: 1 }
+
+  it('preempts nothing if a control plane has room for one pod', () => {
+    expect(findPreemptedNode(workloads([...full, application('cp-1', '900m')]), rollout)).toBeUndefined()
+  })
+
+  it('preempts if no node has room', () => {
+    expect(findPreemptedNode(workloads([...full, application('cp-1', '901m')]), rollout)).toBe('cp-1')
+  })
+
+  it('preempts if a larger pod does not fit where the previous one ran', () => {
+    const pod = { ...template, spec: { ...template.spec, ...requesting('200m') } }
+
+    expect(findPreemptedNode(workloads(full), { ...rollout, pod })).toBe('w-1')
+  })
+
+  it.each([
+    [4, undefined],
+    [5, 'w-1'],
+  ])('that only scales to %i replicas preempts on %s', (replicas, expected) => {
+    expect(findPreemptedNode(workloads(full), { ...rollout, replicas, replacesPods: false, maxPerNode: 2 })).toBe(expected)
+  })
+})
+
+describe('a replica of CoreDNS', () => {
+  const fallen = [replica('w-1'), replica('cp-1')]
+
+  it('moves from a control plane to a free worker', () => {
+    expect(chooseReplicaToMove(demo, workloads(fallen))).toBe(fallen[1])
+  })
+
+  it('moves from a worker that has all replicas', () => {
+    expect(chooseReplicaToMove(demo, workloads([replica('w-1'), replica('w-1')])).spec.nodeName).toBe('w-1')
+  })
+
+  it.each([
+    ['it runs on a worker of its own', [replica('w-1'), replica('w-2')], {}],
+    ['the worker is full', [...fallen, application('w-2', '950m')], {}],
+    ['the worker is cordoned', fallen, { unschedulable: true }],
+    ['the worker is tainted', fallen, { taints: [{ key: 'gpu', effect: 'NoSchedule' }] }],
+    ['the scheduler avoids the worker', fallen, { taints: [{ key: 'spot', effect: 'PreferNoSchedule' }] }],
+    ['the other replica is not ready', [replica('w-1', {}, 'False'), replica('cp-1')], {}],
+    ['it is the only one', [replica('cp-1')], {}],
+    ['the owner has changed its affinity', [replica('w-1'), replica('cp-1', { affinity: {} })], {}],
+  ])('stays if %s', (_, pods, lastNode) => {
+    expect(chooseReplicaToMove(demo, workloads(pods, lastNode))).toBeUndefined()
+  })
+
+  it('is expected to survive the loss of all control planes only on workers', () => {
+    const fault = faultTable.find(({ id }) => id === 'control-planes-lost')
+
+    expect(predictFault(fault, demo).budgets.DNS).toBe(0)
+    expect(predictFault(fault, demo, { dnsOnControlPlane: true }).budgets.DNS).toBeNull()
+  })
+})
