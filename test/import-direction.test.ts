@@ -19,7 +19,7 @@ const ranks: readonly (readonly string[])[] = [
   ['render', 'pki', 'bundle', 'image', 'machine', 'lab', 'client'],
   ['config'],
   ['virtual-ip'],
-  ['model', 'package'],
+  ['model', 'package', 'log-filter'],
   ['base'],
 ]
 /** Folders that can be used alone. They import only model/ and base/ of quorate. */
