@@ -1,6 +1,7 @@
 #!/bin/sh
 # Prints the system of this machine and the last lines of the logs of the cluster's own programs, for a bug report. Runs over SSH, and changes nothing.
 # Logs of applications, audit logs and files with keys are never read.
+# The output can contain secrets: src/operate/bug-report/machine-logs.ts filters it by its headings.
 #   lines  how many of each log
 : "${lines:?}"
 exec 2>&1
@@ -12,9 +13,11 @@ show() {
 show cat /etc/os-release
 show uname -srm
 show cat /usr/local/share/quorate/versions
-show df -hP / /var/lib/etcd /var/lib/containerd
+show df -h --output=target,fstype,size,avail,pcent,ipcent / /var/lib/etcd /var/lib/containerd
 show ip -brief address
-show systemctl --no-pager --failed
+# Only the names, because the description of a transient unit is its command line.
+echo '=== failed units'
+timeout 10 systemctl --no-pager --failed --plain --no-legend | cut -d ' ' -f 1
 for unit in kubelet containerd etcd haproxy nginx keepalived corosync pacemaker 'quorate-*'; do
   show journalctl --no-pager --quiet --output short-iso --lines "$lines" --unit "$unit"
 done

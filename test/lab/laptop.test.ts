@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -80,13 +81,38 @@ it('the bundle goes through an archive, and builds the cluster without the mirro
   expect(JSON.parse((await ok('apply', 'cluster.yaml', '-o', 'json')).out)).toMatchObject({ alreadyUp: true })
 })
 
-it('status, check, kubectl, doctor and report work', async () => {
+it('status, check, kubectl and doctor work', async () => {
   await ok('status', 'cluster.yaml')
   await ok('check', 'cluster.yaml')
   expect((await ok('kubectl', '--file', 'cluster.yaml', '--', 'get', 'nodes', '-o', 'name')).out).toBe('node/cp-1\nnode/cp-2\nnode/cp-3\n')
   writeFileSync(laptop.at('haproxy.cfg'), await sh('cp-1', 'cat /etc/haproxy/haproxy.cfg'))
   await ok('doctor', 'haproxy.cfg')
-  await ok('report', 'cluster.yaml')
+})
+
+it('report has the failure of an exec probe, without the password in its command', async () => {
+  const kubectl = (...args: string[]) => ok('kubectl', '--file', 'cluster.yaml', '--', ...args)
+  const password = 'planted-4-the-probe'
+  const images = await sh('cp-1', '/usr/local/bin/ctr --namespace k8s.io images ls -q')
+  const image = images.split('\n').find((reference) => reference.includes('/pause:'))
+
+  // The image has no redis-cli, so the kubelet logs the whole command.
+  const readinessProbe = { periodSeconds: 2, exec: { command: ['redis-cli', '-a', password, 'ping'] } }
+  const spec = { nodeName: 'cp-1', terminationGracePeriodSeconds: 1, containers: [{ name: 'cache', image, readinessProbe }] }
+  writeFileSync(laptop.at('pod.yaml'), stringify({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'cache' }, spec }))
+  await kubectl('apply', '--filename', laptop.at('pod.yaml'))
+  await expect.poll(() => sh('cp-1', 'journalctl --unit kubelet --lines 50'), { timeout: 120_000, interval: 1000 }).toContain(password)
+
+  for (const cluster of ['cluster.yaml', name]) {
+    const { err } = await ok('report', cluster, '--to', 'report.tar.gz')
+    const content = execFileSync('tar', ['-xOzf', laptop.at('report.tar.gz')], { encoding: 'utf8', maxBuffer: 2 ** 26 })
+
+    expect(err).toContain('No filter can recognise')
+    expect(content).toMatch(/ExecSync cmd from runtime service failed.*executable file not found/)
+    expect(content).toMatch(/^=== df .*\n(?:df: .*\n)*Mounted on +Type/m)
+    expect(content).not.toContain(password)
+  }
+
+  await kubectl('delete', 'pod', 'cache')
 })
 
 it('image load takes the image for the hosts, and not that for this computer', async () => {

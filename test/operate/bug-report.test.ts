@@ -1,11 +1,18 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { parse } from 'yaml'
+import { loadCluster } from '../../src/config/load.js'
+import { filterClusterFile } from '../../src/operate/bug-report/cluster-file.js'
 import { bugReport } from '../../src/operate/bug-report/collect.js'
+import { filterMachineLogs } from '../../src/operate/bug-report/machine-logs.js'
+import { filterRecord } from '../../src/operate/bug-report/records.js'
+import { keepApplied } from '../../src/operate/state/applied.js'
+import { stateOf } from '../../src/operate/state/state.js'
 
-const [inFile, inVariable, inValues, inComment] = ['correct horse', 'b@ttery/staple', 'tr0ub4dor', 'letmein']
+const [inFile, inVariable, inValues, inComment] = ['correct leader', 'b@ttery/staple', 'tr0ub4dor', 'letmein']
 const key = '-----BEGIN PRIVATE KEY-----\nc2hvcnQga2V5\n-----END PRIVATE KEY-----'
 const text = `apiVersion: quorate.dev/v1alpha1
 kind: Cluster
@@ -45,10 +52,10 @@ afterEach(() => {
   rmSync(dir, { recursive: true })
 })
 
-const reportOf = async (clusterFile: string) => {
+const reportOf = async (clusterFile: string, name?: string) => {
   const [file, path] = [join(dir, 'cluster.yaml'), join(dir, 'report.tar.gz')]
   writeFileSync(file, clusterFile)
-  const report = await bugReport(file, path, { emit: () => {}, signal: new AbortController().signal })
+  const report = await bugReport(name ?? file, path, { emit: () => {}, signal: new AbortController().signal })
   expect(statSync(path).mode & 0o777).toBe(0o600)
   const content = String(execFileSync('tar', ['-xOzf', path]))
   for (const secret of [inFile, inVariable, encodeURIComponent(inVariable), btoa(inFile), inValues, inComment, 'c2hvcnQga2V5'])
@@ -79,4 +86,85 @@ it('has only the field names of a file that is not YAML, and the reason', async 
   expect(files).toEqual(['versions.json', 'cluster.yaml', 'missing.txt'])
   expect(missing).toEqual([expect.stringMatching(/^the cluster: /)])
   expect(content).toContain('\n  balancer:\n')
+})
+
+it('has neither patches nor values of flags for a cluster that is given by its name', async () => {
+  const patch = `spec: { containers: [{ name: kube-scheduler, env: [{ name: ID, value: ${inValues} }] }] }`
+  writeFileSync(join(dir, 'kube-scheduler.yaml'), patch)
+  const patched = `${text}  controlPlane: { patches: [kube-scheduler.yaml], extraArgs: { apiServer: { oidc-client-id: ${inComment} } } }\n`
+  const { cluster } = loadCluster(patched, join(dir, 'cluster.yaml'))
+  expect(JSON.stringify(cluster)).toContain(patch)
+
+  const state = stateOf('planted', 'lab')
+  mkdirSync(dirname(state.cluster), { recursive: true })
+  await keepApplied(state, { v: 1, cluster, certificates: '', generation: 1, by: 'test', at: '2026-01-02T10:00:00.000Z' })
+
+  const { content } = await reportOf('', 'planted')
+  expect(content).toContain('address: 10.99.0.21')
+  expect(content).toContain('oidc-client-id: (hidden)')
+})
+
+it('has the trace of --debug, also without a cluster', async () => {
+  const trace = '0.120s ssh m-1 observe/machine-facts.sh 35 ms exit 0\n'
+  mkdirSync(join(dir, 'state'))
+  writeFileSync(join(dir, 'state/debug.log'), trace)
+
+  const { files, content } = await reportOf('kind: Other')
+
+  expect(files).toContain('debug.log')
+  expect(content).toContain(trace)
+})
+
+it.each([
+  `timing: ${inValues}`,
+  `${inValues}: 1`,
+  `timing: *${inValues}`,
+  `timing: !${inValues} x`,
+  `dns: &loop { upstreams: [*loop, "a ${inValues}"] }`,
+  `ssh: { pw: ${inValues} }`,
+  `kubelet: { extraArgs: { provider-id: ${inValues} }, config: { staticPodURLHeader: { X-Id: [${inValues}] } } }`,
+  `kubelet: { extraArgs: { provider-id: a,${inValues} } }`,
+  `kubelet: { extraArgs: [--id=${inValues}] }`,
+  `controlPlane: { patches: [{ env: [{ name: A, value: ${inValues} }] }] }`,
+  `etcd: { external: { endpoints: ["https://u:${inValues}@localhost", "https://${inValues}/x@localhost", "u:${inValues}@localhost"] } }`,
+  `backup: { folder: "s3://bucket/${inValues}?sig=${inValues}" }`,
+  `x: "\n${inValues}: y`,
+])('hides the secret in %j, and in the error about it', async (field) => {
+  const { files } = await reportOf(`${text}  ${field}\n`)
+  expect(files).toContain('cluster.yaml')
+})
+
+it('keeps the topology and the limits of components', () => {
+  const spec = {
+    kubernetesVersion: 'v1.37.3',
+    balancer: 'node-local',
+    endpoint: { address: '10.99.0.10', port: 8443, ipv6Address: 'fd00::10' },
+    etcd: { extraArgs: { 'quota-backend-bytes': 8589934592 } },
+    kubelet: { config: { maxPods: 50, syncFrequency: '1m' }, extraArgs: { 'feature-gates': 'A=true,B=false' } },
+    registries: { 'localhost:5000': { mirrors: ['http://127.0.0.1:5001'], plainHttp: true } },
+    machines: [{ name: 'm-1', address: '10.99.0.21', roles: ['etcd'] }],
+  }
+
+  expect(parse(filterClusterFile(JSON.stringify({ spec })))).toEqual({ spec })
+})
+
+it('keeps the step, code and cause of a failure, and hides fields that it does not know', () => {
+  const step = { type: 'step.failed', step: 'etcd/start/m-1', machine: 'm-1', ms: 12345 }
+  const data = { exit: 1, stderr: 'no space left on device' }
+  const event = { ...step, diff: ['leader'], problem: { code: 'Q4002', data: { ...data, found: 123456, command: 'login leader' } } }
+
+  expect(filterRecord(event, new Set())).toEqual({
+    ...step,
+    diff: ['(hidden)'],
+    problem: { code: 'Q4002', data: { ...data, found: '(hidden)', command: '(hidden)' } },
+  })
+})
+
+it('keeps the facts of a host, and filters every other section', () => {
+  const facts = '=== uname -srm\nLinux 6.1.0-18-amd64 x86_64\n=== journalctl --unit quorate-*\n'
+  const output = `${facts}failed for ${inValues}\n=== cat ${inValues}\n${inValues}\n`
+  const filtered = filterMachineLogs(output, new Set())
+
+  expect(filtered).toContain(`${facts}failed for (hidden)\n`)
+  expect(filtered).not.toContain(inValues)
 })

@@ -1,21 +1,26 @@
 import { createReadStream } from 'node:fs'
 import { readFile, stat } from 'node:fs/promises'
 import { release } from 'node:os'
+import { join } from 'node:path'
 import { text as textOf } from 'node:stream/consumers'
 import { gzipSync } from 'node:zlib'
-import { stringify } from 'yaml'
 import { replaceFile } from '../../base/atomic-file.js'
 import { tarEnd, tarText } from '../../bundle/tar-write.js'
+import { toYaml } from '../../config/to-yaml.js'
+import type { PublicNames } from '../../log-filter/tokens.js'
 import { guestScript } from '../../machine/guest-script.js'
+import type { Cluster } from '../../model/cluster.js'
 import { withLogins } from '../../model/condition.js'
-import { errorText } from '../../model/error-text.js'
 import { packageVersion } from '../../package.js'
 import type { Target } from '../access/place.js'
 import { findRunning, isPath } from '../access/target.js'
 import { check } from '../commands/status.js'
 import type { VerbOptions } from '../options.js'
-import { journalOf } from '../state/state.js'
-import { redactor, secretsOf, withoutFreeValues } from './redact.js'
+import { journalOf, stateRoot } from '../state/state.js'
+import { filterClusterFile } from './cluster-file.js'
+import { hideKnownSecrets, readKnownSecrets } from './known-secrets.js'
+import { filterMachineLogs } from './machine-logs.js'
+import { filterError, filterRecord } from './records.js'
 
 export interface BugReport {
   path: string
@@ -48,43 +53,95 @@ const archiveOf = async (files: ReadonlyMap<string, string>): Promise<Buffer> =>
   return gzipSync(Buffer.concat([...chunks, tarEnd()]))
 }
 
-const logsOf = async ({ fleet }: Target, machine: string, signal: AbortSignal): Promise<string> =>
-  (await fleet.machine(machine).sh(guestScript('observe/logs.sh', { lines: logLines }), { timeoutMs: 60_000, signal })).stdout
+/** A file of the archive. `read` returns filtered text, or undefined if there is no such file. */
+interface Part {
+  name: string
+  description: string
+  read: () => Promise<string | undefined>
+}
+
+const formatJson = (value: unknown, indent = 0): string => `${JSON.stringify(value, null, indent)}\n`
+
+const listPublicNames = (cluster: Cluster | undefined): PublicNames =>
+  new Set(cluster ? [cluster.name, ...cluster.machines.map((machine) => machine.name)] : [])
+
+const formatVersions = (cluster: Cluster | undefined): string => {
+  const computer = { node: process.versions.node, platform: `${process.platform}/${process.arch}`, kernel: release() }
+  return formatJson({ quorate: packageVersion, ...computer, kubernetes: cluster?.kubernetesVersion }, 2)
+}
+
+const readClusterFile = async (file: string | undefined, cluster: Cluster | undefined): Promise<string | undefined> => {
+  if (file !== undefined && isPath(file)) return filterClusterFile(await readFile(file, 'utf8'))
+  return cluster && filterClusterFile(toYaml(cluster))
+}
+
+/** The trace of --debug has no parameters, bodies or output, so it needs no filter. */
+const readTrace = async (): Promise<string | undefined> => {
+  try {
+    return await readFile(join(stateRoot(), 'debug.log'), 'utf8')
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+    throw error
+  }
+}
+
+const listClusterParts = (file: string | undefined, { cluster, state, fleet }: Target, options: VerbOptions): Part[] => {
+  const names = listPublicNames(cluster)
+
+  const readChecks = async (): Promise<string> => formatJson(filterRecord(await check(file, options), names), 2)
+
+  const readJournal = async (): Promise<string> => {
+    const events = await lastEvents(journalOf(cluster.name, state.place))
+    return events.map((event) => formatJson(filterRecord(event, names))).join('')
+  }
+
+  const readLogs = async (machine: string): Promise<string> => {
+    const script = guestScript('observe/logs.sh', { lines: logLines })
+    const { stdout } = await fleet.machine(machine).sh(script, { timeoutMs: 60_000, signal: options.signal })
+    return filterMachineLogs(stdout, names)
+  }
+
+  const { machines } = withLogins(cluster)
+  return [
+    { name: 'checks.json', description: 'the checks', read: readChecks },
+    { name: 'journal.ndjson', description: 'the journal', read: readJournal },
+    ...machines.map(({ name }) => ({ name: `machines/${name}.log`, description: `the logs of ${name}`, read: () => readLogs(name) })),
+  ]
+}
 
 /**
- * Writes an archive for a bug report to `path`. It is needed when something is broken, so a part that cannot be collected is only listed. Changes
- * nothing else. Throws if the archive cannot be written.
+ * Writes an archive for a bug report to `path`, with only what is known to be safe. It is needed
+ * when something is broken, so a part that cannot be collected is only listed. Changes nothing
+ * else. Throws if the archive cannot be written.
  */
 export const bugReport = async (file: string | undefined, path: string, options: VerbOptions): Promise<BugReport> => {
-  const missing: string[] = []
-  const attempt = <T>(what: string, work: Promise<T>): Promise<T | undefined> =>
-    work.catch((error: unknown) => void missing.push(`${what}: ${errorText(error)}`))
-  const target = await attempt('the cluster', findRunning(file, options.emit))
-  const source =
-    file !== undefined && isPath(file) ? await attempt('the file', readFile(file, 'utf8')) : target && stringify(target.cluster)
-  const clusterFile = withoutFreeValues(source ?? '')
-  const hide = redactor([...secretsOf(target?.cluster), ...clusterFile.secrets])
-  const json = (value: unknown, indent = 0): string =>
-    `${JSON.stringify(value, (_, one: unknown) => (typeof one === 'string' ? hide(one) : one), indent)}\n`
+  const failures: { description: string; error: unknown }[] = []
+  const attempt = <T>(description: string, work: Promise<T>): Promise<T | undefined> =>
+    work.catch((error: unknown) => void failures.push({ description, error }))
 
-  const computer = { node: process.versions.node, platform: `${process.platform}/${process.arch}`, kernel: release() }
-  const files = new Map([
-    ['versions.json', json({ quorate: packageVersion, ...computer, kubernetes: target?.cluster.kubernetesVersion }, 2)],
-  ])
-  if (source !== undefined) files.set('cluster.yaml', hide(clusterFile.text))
-  if (target) {
-    const names = withLogins(target.cluster).machines.map(({ name }) => name)
-    const [checks, events, ...logs] = await Promise.all([
-      attempt('the checks', check(file, options)),
-      attempt('the journal', lastEvents(journalOf(target.cluster.name, target.state.place))),
-      ...names.map((name) => attempt(`the logs of ${name}`, logsOf(target, name, options.signal))),
-    ]).finally(() => target.fleet.close())
-    if (checks) files.set('checks.json', json(checks, 2))
-    if (events) files.set('journal.ndjson', events.map((event) => json(event)).join(''))
-    for (const [i, log] of logs.entries()) if (log !== undefined) files.set(`machines/${names[i]}.log`, hide(log))
-  }
+  const target = await attempt('the cluster', findRunning(file, options.emit))
+  const cluster = target?.cluster
+
+  const parts: Part[] = [
+    { name: 'cluster.yaml', description: 'the file', read: () => readClusterFile(file, cluster) },
+    { name: 'debug.log', description: 'the trace', read: readTrace },
+    ...(target ? listClusterParts(file, target, options) : []),
+  ]
+  const contents = await Promise.all(parts.map((part) => attempt(part.description, part.read())))
+  await target?.fleet.close()
   options.signal.throwIfAborted()
-  if (missing.length > 0) files.set('missing.txt', `${hide(missing.join('\n'))}\n`)
+
+  const secrets = readKnownSecrets(cluster)
+  const files = new Map([['versions.json', formatVersions(cluster)]])
+  for (const [index, part] of parts.entries()) {
+    const content = contents[index]
+    if (content !== undefined) files.set(part.name, hideKnownSecrets(content, secrets))
+  }
+
+  const names = listPublicNames(cluster)
+  const missing = failures.map(({ description, error }) => `${description}: ${hideKnownSecrets(filterError(error, names), secrets)}`)
+  if (missing.length > 0) files.set('missing.txt', `${missing.join('\n')}\n`)
+
   await replaceFile(path, await archiveOf(files))
-  return { path, files: [...files.keys()], missing: missing.map(hide) }
+  return { path, files: [...files.keys()], missing }
 }

@@ -1,0 +1,48 @@
+import { isMapping } from '../../config/walk.js'
+import { filterLog } from '../../log-filter/log.js'
+import { hideData } from '../../log-filter/text.js'
+import { filterValue, hidden, type PublicNames } from '../../log-filter/tokens.js'
+import { codes, describe } from '../../model/codes.js'
+import { errorText } from '../../model/error-text.js'
+import { ProblemError } from '../../model/problem.js'
+
+/** Fields of events and check results that quorate fills with its own identifiers. */
+const identifierField =
+  /^(?:type|run|at|verb|cluster|place|stage|step|level|id|verdict|code|severity|fault|phase|role|safety|machines?|victims)$/
+/** Fields with sentences, which can quote a component or a command. */
+const textField = /^(?:title|text|detail|claim|evidence|notes|reasons?|causes|says|incomplete|name|probe)$/
+const problemTextField = /^(?:claim|reason|message|said|stderr|evidence|what|step|title)$/
+const problemNumberField = /^(?:exit|status|port|count|\w+Ms)$/
+
+const filterProblemValue = (key: string, value: unknown, names: PublicNames): unknown => {
+  if (typeof value === 'number' && problemNumberField.test(key)) return value
+  if (typeof value !== 'string') return hidden
+  if (problemTextField.test(key)) return filterLog(value, names)
+
+  return filterValue(value, names) ?? hideData(value)
+}
+
+const mapValues = (record: object, map: (key: string, value: unknown) => unknown): object =>
+  Object.fromEntries(Object.entries(record).map(([key, value]) => [key, map(key, value)]))
+
+/** Filters an event or a check result. The text of a field that is not listed above is hidden. */
+export const filterRecord = (value: unknown, names: PublicNames, field = ''): unknown => {
+  if (Array.isArray(value)) return value.map((item) => filterRecord(item, names, field))
+  if (isMapping(value) && field === 'data') return mapValues(value, (key, item) => filterProblemValue(key, item, names))
+  if (isMapping(value)) return mapValues(value, (key, item) => filterRecord(item, names, key))
+  if (typeof value !== 'string') return value
+
+  if (identifierField.test(field) && /^[\w ./:-]+$/.test(value)) return value
+  return textField.test(field) ? filterLog(value, names) : hidden
+}
+
+/** Says why a part of the report is missing. */
+export const filterError = (error: unknown, names: PublicNames): string => {
+  if (error instanceof AggregateError && error.errors.length > 0) return error.errors.map((inner) => filterError(inner, names)).join('; ')
+  if (!(error instanceof ProblemError)) return filterLog(errorText(error), names)
+
+  // The message of a problem in the cluster file quotes the file.
+  const { code, at } = error.problem
+  const detail = at ? `line ${at.line}, column ${at.column}` : filterLog(describe(error.problem).message, names)
+  return `${codes[code]?.title} (${code}): ${detail}`
+}
