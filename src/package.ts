@@ -43,3 +43,6 @@ export const guestFile = (path: string): string => {
   guestFiles.set(path, text)
   return text
 }
+
+/** Whether `guestFile` has returned the file with this path. */
+export const isLoadedGuestFile = (path: string): boolean => guestFiles.has(path)

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { lastLine, shellQuote } from '../machine/process.js'
 import { streamedCommand } from '../machine/remote-command.js'
+import { traceChild } from '../machine/trace-child.js'
 import type { BackupPlace } from './place.js'
 
 /** Transfers without progress for this long are aborted. */
@@ -35,11 +36,12 @@ const receive = (path: string): string => {
  * with write access to the folder.
  */
 export const openRemotePlace = (text: string, host: string, folder: string): BackupPlace => {
-  const start = (command: string) => {
+  const start = (action: string, command: string) => {
     const { line, after } = streamedCommand(command)
     const child = spawn('ssh', ['-T', '-o', 'BatchMode=yes', '-o', 'ConnectTimeout=10', '--', host, line], {
       stdio: ['pipe', 'pipe', 'pipe'],
     })
+    traceChild(child, `ssh backup-host ${action}`)
     const moved = watchdog(child)
     let errors = ''
     child.stderr.on('data', (chunk: Buffer) => {
@@ -53,8 +55,8 @@ export const openRemotePlace = (text: string, host: string, folder: string): Bac
     ended.catch(() => undefined)
     return { child, moved, ended, output: after(child.stdout) }
   }
-  const run = async (command: string): Promise<string> => {
-    const { child, ended, output } = start(command)
+  const run = async (action: string, command: string): Promise<string> => {
+    const { child, ended, output } = start(action, command)
     child.stdin.end()
     const [answer] = await Promise.all([textOf(output), ended])
     return answer
@@ -63,7 +65,7 @@ export const openRemotePlace = (text: string, host: string, folder: string): Bac
   return {
     name: text,
     list: async () => {
-      const out = await run(`cd ${shellQuote(folder)} && for f in *; do [ ! -f "$f" ] || echo "$(wc -c < "$f") $f"; done`)
+      const out = await run('list', `cd ${shellQuote(folder)} && for f in *; do [ ! -f "$f" ] || echo "$(wc -c < "$f") $f"; done`)
       return out
         .split('\n')
         .filter(Boolean)
@@ -72,11 +74,11 @@ export const openRemotePlace = (text: string, host: string, folder: string): Bac
     // An upload that was interrupted leaves its part, because the host cannot know that more was to come.
     prepare: async () => {
       const place = shellQuote(folder)
-      await run(`umask 077; mkdir -p ${place} && [ -w ${place} ] && find ${place} -name '*.age.part' -mtime +0 -exec rm -f {} +`)
+      await run('prepare', `umask 077; mkdir -p ${place} && [ -w ${place} ] && find ${place} -name '*.age.part' -mtime +0 -exec rm -f {} +`)
     },
     write: async (name, source) => {
       const part = at(`${name}.part`)
-      const { child, moved, ended, output } = start(receive(part))
+      const { child, moved, ended, output } = start('write', receive(part))
       const answering = textOf(output)
       let bytes = 0
       try {
@@ -90,16 +92,16 @@ export const openRemotePlace = (text: string, host: string, folder: string): Bac
         await ended
         const answer = await answering
         if (Number(answer) !== bytes) throw new Error(`only ${answer.trim()} of ${bytes} bytes were written`)
-        await run(`sync ${part} 2>/dev/null; mv ${part} ${at(name)}`)
+        await run('rename', `sync ${part} 2>/dev/null; mv ${part} ${at(name)}`)
         return bytes
       } catch (error) {
         child.kill()
-        await run(`rm -f ${part}`).catch(() => undefined)
+        await run('remove', `rm -f ${part}`).catch(() => undefined)
         throw error
       }
     },
     read: async function* (name) {
-      const { child, moved, ended, output } = start(`cat ${at(name)}`)
+      const { child, moved, ended, output } = start('read', `cat ${at(name)}`)
       child.stdin.end()
       try {
         for await (const chunk of output) {
@@ -111,6 +113,6 @@ export const openRemotePlace = (text: string, host: string, folder: string): Bac
         child.kill()
       }
     },
-    remove: async (name) => void (await run(`rm ${at(name)}`)),
+    remove: async (name) => void (await run('remove', `rm ${at(name)}`)),
   }
 }

@@ -32,6 +32,8 @@ export interface Context {
   /** The live view can redraw in place on stderr. */
   live: boolean
   verbose: boolean
+  /** A trace is printed on stderr, so nothing may redraw the terminal. */
+  debug: boolean
   /** A command that would change a cluster shows its plan instead. */
   dryRun: boolean
   /** The table of commands, for help and completion. */

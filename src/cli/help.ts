@@ -7,6 +7,7 @@ export const commonFlags: readonly FlagSpec[] = [
   { flags: '--plain', about: 'Print progress as plain lines' },
   { flags: '--no-color', about: 'Disable colours (also NO_COLOR=1)' },
   { flags: '--verbose', about: 'Show the causes of errors' },
+  { flags: '--debug', about: 'Trace remote commands, requests and ignored errors' },
   { flags: '-h, --help', about: 'Show this help' },
 ]
 

@@ -35,8 +35,9 @@ const contextOf = (host: Host, flags: Record<string, unknown>): Context => {
     nowMs: host.nowMs,
     load: host.load ?? loaders,
     quiet: flags.quiet === true,
-    live: host.err.isTTY === true && !dumb && flags.plain !== true,
+    live: host.err.isTTY === true && !dumb && flags.plain !== true && flags.debug !== true,
     verbose: flags.verbose === true,
+    debug: flags.debug === true,
     dryRun: flags.dryRun === true,
     commands,
   }
@@ -79,6 +80,11 @@ const runCommand = async (spec: CommandSpec, given: Given, context: Context): Pr
   }
 }
 
+const runWithDebug = async (spec: CommandSpec, given: Given, context: Context): Promise<number> => {
+  const { runTraced } = await import('./debug/run-traced.js')
+  return runTraced(spec.path, context.err, () => runCommand(spec, given, context))
+}
+
 /** Runs one command line, without the program name, and returns the exit status. Never throws. */
 export const runCli = async (argv: readonly string[], host: Host): Promise<number> => {
   const early = { color: argv.includes('--no-color') ? false : undefined, verbose: argv.includes('--verbose') }
@@ -91,7 +97,8 @@ export const runCli = async (argv: readonly string[], host: Host): Promise<numbe
       return 0
     }
     host.onCommand?.(parsed.spec)
-    const status = await runCommand(parsed.spec, checkGiven(parsed.spec, parsed), context)
+    const run = context.debug ? runWithDebug : runCommand
+    const status = await run(parsed.spec, checkGiven(parsed.spec, parsed), context)
     return host.signal.aborted && !parsed.spec.passThrough ? 130 : status
   } catch (thrown) {
     if (host.signal.aborted && isAbort(thrown)) return 130

@@ -3,6 +3,7 @@ import type { Socket } from 'node:net'
 import { reasonOf } from '../base/reason.js'
 import { type CallState, type Endpoint, EndpointAgent } from './connection.js'
 import { EtcdError } from './etcd-error.js'
+import { traceRequest } from './trace-request.js'
 import { TransportError } from './transport.js'
 
 /** Data that the server may send ahead. The default of 64 KiB would limit a transfer to that much for each round trip. */
@@ -20,7 +21,21 @@ export interface StreamOptions {
  * Calls a gRPC method with an empty request, on a connection of its own, and yields the messages of the response as they arrive. etcd's JSON
  * gateway is several times slower for large responses. Throws EtcdError, TransportError, or the reason of the signal.
  */
-export async function* grpcStream(target: Endpoint, method: string, { idleMs, signal }: StreamOptions): AsyncGenerator<Buffer[]> {
+export async function* grpcStream(target: Endpoint, method: string, options: StreamOptions): AsyncGenerator<Buffer[]> {
+  const span = traceRequest(`${target.host}:${target.port}`, 'gRPC', method)
+
+  try {
+    yield* readMessages(target, method, options)
+    span?.end('ok')
+  } catch (error) {
+    span?.fail(error)
+    throw error
+  } finally {
+    span?.end('closed by the reader')
+  }
+}
+
+async function* readMessages(target: Endpoint, method: string, { idleMs, signal }: StreamOptions): AsyncGenerator<Buffer[]> {
   signal?.throwIfAborted()
   const endpoint = `${target.host}:${target.port}`
   const startedMs = performance.now()

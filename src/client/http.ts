@@ -2,6 +2,7 @@ import { type IncomingHttpHeaders, type IncomingMessage, request as startRequest
 import type { PeerCertificate } from 'node:tls'
 import { reasonOf } from '../base/reason.js'
 import { type CallState, type Endpoint, EndpointAgent } from './connection.js'
+import { traceRequest } from './trace-request.js'
 import { type Phase, TransportError } from './transport.js'
 
 export interface CallOptions {
@@ -178,6 +179,8 @@ export class HttpClient {
       call: state,
     } as object)
 
+    const span = traceRequest(this.endpoint, options.method, options.path)
+    let status: number | undefined
     let verdict: Error | undefined
     let settle: (error: Error) => void = () => {}
     const end = (error: Error) => {
@@ -195,19 +198,25 @@ export class HttpClient {
     options.signal?.addEventListener('abort', onAbort, { once: true })
     const disarm = () => clearTimeout(timer)
     const done = () => {
+      span?.end(`status ${status}`)
       disarm()
       options.signal?.removeEventListener('abort', onAbort)
     }
-    const explain = (error: unknown): unknown => verdict ?? fail(state.phase, reasonOf(error), { cause: error })
+    const explain = (error: unknown): unknown => {
+      const failure = verdict ?? fail(state.phase, reasonOf(error), { cause: error })
+      span?.fail(failure)
+      return failure
+    }
 
     return new Promise((resolve, reject) => {
       settle = (error) => {
+        span?.fail(error)
         done()
         reject(error)
       }
       request.on('error', (error) => {
-        done()
         reject(explain(error))
+        done()
       })
       request.on('socket', () => {
         state.phase = 'write'
@@ -217,6 +226,7 @@ export class HttpClient {
       })
       request.on('response', (answer) => {
         state.phase = 'body'
+        status = answer.statusCode
         resolve({ answer, reused: request.reusedSocket, startedAt, done, disarm, extend: () => timer.refresh(), explain, expire })
       })
       request.end(body)

@@ -4,6 +4,7 @@ import { resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { reasonOf } from '../base/reason.js'
 import type { KubeconfigFields } from '../client/kubeconfig.js'
+import { traceChild } from '../machine/trace-child.js'
 
 /** `users[].user.exec` of a kubeconfig. */
 export interface ExecConfig {
@@ -42,6 +43,7 @@ export const runLogin = async (exec: ExecConfig, cluster: KubeconfigFields, fold
     stdio: [interactive ? 'inherit' : 'ignore', 'pipe', 'inherit'],
     signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]),
   })
+  traceChild(child, 'local credential plugin', { interactive: true })
   const [output, [status]] = await Promise.all([text(child.stdout), once(child, 'exit')]).catch((cause: NodeJS.ErrnoException) => {
     const reason =
       cause.code === 'ENOENT' ? `is not installed${installHint ? `. ${installHint.trim()}` : ''}` : `failed: ${reasonOf(cause)}`

@@ -1,4 +1,4 @@
-import { guestFile } from '../package.js'
+import { guestFile, isLoadedGuestFile } from '../package.js'
 import { shellQuote } from './process.js'
 
 /**
@@ -8,6 +8,15 @@ import { shellQuote } from './process.js'
 export const guestScript = (path: string, parameters: Readonly<Record<string, string | number>> = {}, ...functions: string[]): string => {
   const variables = Object.entries(parameters).map(([name, value]) => `${name}=${shellQuote(String(value))}\n`)
   return `# guest/${path}\n${variables.join('')}${[...functions, path].map((name) => guestFile(name)).join('\n')}`
+}
+
+/** Names a script in the trace. Unlike `nameOfScript`, it never quotes the text of the script. */
+export const nameScriptForTrace = (script: string): string => {
+  const headers = [...script.matchAll(/^# guest\/(\S+)$/gm)].map(([, path = '']) => path)
+
+  // A line of a parameter can look like a header.
+  const paths = headers.filter(isLoadedGuestFile).map((path) => `guest/${path}`)
+  return paths.join(' ') || 'inline script'
 }
 
 /** Describes a script in errors: the path of a guest script, without its parameters, or the first lines of another script. */

@@ -1,8 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { constants } from 'node:os'
+import { basename } from 'node:path'
 import { type ProblemError, problemError } from '../model/problem.js'
 import type { CommandResult, RunOptions } from './machine.js'
 import { Kept, Lines } from './output.js'
+import { traceChild } from './trace-child.js'
 
 /** After SIGKILL, a process may still hang in the kernel, for example because of a dead disk. It is awaited for at most this long. */
 const killGraceMs = 2000
@@ -38,6 +40,7 @@ export const runProcess = (argv: readonly [string, ...string[]], options: Proces
       cwd,
       env: env && { ...process.env, ...env },
     })
+    traceChild(child, `local ${basename(argv[0])}`)
     const forget = endWithUs(child)
     let failure: unknown
     let grace: NodeJS.Timeout | undefined

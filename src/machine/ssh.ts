@@ -5,11 +5,12 @@ import { rm } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pause } from '../base/clock.js'
 import { sha256 } from '../base/sha256.js'
+import { traceCommand } from '../base/trace.js'
 import type { FileSpec } from '../model/managed-file.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
 import { endMaster, ensureControlDir } from './control-dir.js'
-import { nameOfScript } from './guest-script.js'
+import { nameOfScript, nameScriptForTrace } from './guest-script.js'
 import { loginEnvironment } from './login-environment.js'
 import type { CommandResult, Machine, RunOptions } from './machine.js'
 import { commandError, pasteable, runProcess, shellQuote } from './process.js'
@@ -19,6 +20,7 @@ import { Slots } from './slots.js'
 import { connectionError, isConnectionError, isTurnedAway, needsSudo, sshFailed } from './ssh-errors.js'
 import { loginOf, type SshLogin, withoutDns } from './ssh-login.js'
 import { controlPathOf, type SshTarget, sshArgv } from './ssh-target.js'
+import { traceChild } from './trace-child.js'
 import { uploadOver } from './upload.js'
 import { packFiles, unpackScript } from './write-files.js'
 
@@ -71,11 +73,17 @@ export class SshMachine implements Machine {
 
   async sh(script: string, options: RunOptions = {}): Promise<CommandResult> {
     const { words, stdin } = scriptOnInput(`${loginEnvironment(this.#target.direct)}${script}`, options.stdin)
-    return await this.#run(words, nameOfScript(script), { ...options, stdin })
+    return await traceCommand(
+      () => `ssh ${this.name} ${nameScriptForTrace(script)}`,
+      () => this.#run(words, nameOfScript(script), { ...options, stdin }),
+    )
   }
 
   exec(argv: readonly string[], options: RunOptions = {}): Promise<CommandResult> {
-    return this.#run(argv, pasteable(argv), options)
+    return traceCommand(
+      () => `ssh ${this.name} ${argv[0]}`,
+      () => this.#run(argv, pasteable(argv), options),
+    )
   }
 
   async read(path: string): Promise<string | undefined> {
@@ -100,11 +108,14 @@ export class SshMachine implements Machine {
     options: { mode?: number; onProgress?: (bytes: number) => void; signal?: AbortSignal } = {},
   ): Promise<void> {
     const login = await this.login()
-    const copy = async (): Promise<void> => {
+    const copy = async (): Promise<undefined> => {
       this.#target.check?.()
       await uploadOver(this.argv(), login, localPath, remotePath, options)
     }
-    await this.#slots.use(() => this.#throughGate(copy), options.signal)
+    await traceCommand(
+      () => `ssh ${this.name} upload ${remotePath}`,
+      () => this.#slots.use(() => this.#throughGate(copy), options.signal),
+    )
   }
 
   /** Starts shell text as root, for as long as the caller wants. It is visible in process lists, so it must not contain secrets. */
@@ -113,6 +124,7 @@ export class SshMachine implements Machine {
     const { line, after } = streamedCommand(script)
     const [program, ...words] = this.argv()
     const child = spawn(program, [...words, `${asRoot((await this.login()).user)}${line}`])
+    traceChild(child, `ssh ${this.name} stream`)
     // The end of its output shows that the command has ended.
     child.stdin.on('error', () => undefined)
     await once(child, 'spawn')
@@ -154,9 +166,13 @@ export class SshMachine implements Machine {
     this.#forwards.clear()
   }
 
+  /** `shown` appears in the trace, so it must contain only an action and paths. */
   #runScript(script: string, shown: string, options: RunOptions): Promise<CommandResult> {
     const { words, stdin } = scriptOnInput(script, options.stdin)
-    return this.#run(words, shown, { ...options, stdin })
+    return traceCommand(
+      () => `ssh ${this.name} ${shown}`,
+      () => this.#run(words, shown, { ...options, stdin }),
+    )
   }
 
   #run(words: readonly string[], shown: string, options: RunOptions): Promise<CommandResult> {
@@ -254,6 +270,11 @@ export class SshMachine implements Machine {
   /** Ends a command on the machine. Uses only the existing connection: without one, `timeout` on the machine ends the command. */
   async #endThere(killLine: string): Promise<void> {
     const shared = await this.#connection()
-    await shared?.exec(killLine, { timeoutMs: 3000 }).catch(() => undefined)
+    if (!shared) return
+
+    await traceCommand(
+      () => `ssh ${this.name} kill`,
+      () => shared.exec(killLine, { timeoutMs: 3000 }),
+    ).catch(() => undefined)
   }
 }

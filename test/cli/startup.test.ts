@@ -28,6 +28,7 @@ describe('quorate --help', () => {
   const { files, packages } = loaded()
   it('loads the table of commands', () => expect(files).toContain('cli/commands/up.ts'))
   it('loads no package except the parser', () => expect(packages).toEqual(['commander']))
+  it('loads nothing of --debug', () => expect(files.filter((file) => /trace|debug/.test(file))).toEqual([]))
   it('loads only cli/, base/ and plain data', () => {
     expect(files.filter((file) => !/^(cli|base)\//.test(file))).toEqual([
       'model/problem.ts',

@@ -38,6 +38,17 @@ describe('the default cluster', () => {
     expect(rows.map((row) => row.status)).toEqual(Array.from({ length: 7 }, () => 'running'))
   })
 
+  it('traces its scripts and its requests to the API and etcd with --debug', async () => {
+    const { out } = await ok(['status', file, '--debug', '-o', 'json'])
+    const trace = readFileSync(join(state, 'debug.log'), 'utf8')
+
+    expect(JSON.parse(out)).toHaveProperty('observed')
+    expect(trace).toMatch(/ssh cp-1 .+: exit 0 \(\d+ ms\)/)
+    expect(trace).toMatch(/GET \/api\/v1\/nodes: status 200/)
+    expect(trace).toMatch(/POST \/v3\/maintenance\/status: status 200/)
+    expect(trace).not.toMatch(/[?=]|-----BEGIN|LS0tLS1/)
+  })
+
   it('lists its etcd members, moves their leader, defragments them and saves their data', async () => {
     type Row = { member: string; role: string }
     const members = async (): Promise<Row[]> => JSON.parse((await ok(['etcd', 'status', file, '-o', 'json'])).out)

@@ -72,7 +72,7 @@ export const check = defineCommand({
       return watch(async () => (asJson ? [JSON.stringify(await ask())] : lines(await ask())), {
         context,
         intervalMs: Number(given.flags.interval) * 1000,
-        inPlace: context.out.isTTY === true && !asJson,
+        inPlace: context.out.isTTY === true && !asJson && !context.debug,
       })
     }
     const results = await ask()

@@ -42,7 +42,7 @@ export const status = defineCommand({
       return watch(async () => (asJson ? [JSON.stringify(await look())] : print(await look(), output, context)), {
         context,
         intervalMs: Number(given.flags.interval) * 1000,
-        inPlace: context.out.isTTY === true && !asJson,
+        inPlace: context.out.isTTY === true && !asJson && !context.debug,
       })
     }
     const seen = await look()

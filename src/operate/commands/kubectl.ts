@@ -5,6 +5,7 @@ import { constants } from 'node:os'
 import { reasonOf } from '../../base/reason.js'
 import { pasteable } from '../../machine/process.js'
 import { SshMachine } from '../../machine/ssh.js'
+import { traceChild } from '../../machine/trace-child.js'
 import { problemError } from '../../model/problem.js'
 import { withApiRelay } from '../access/api-relay.js'
 import { requireRunning } from '../access/running.js'
@@ -42,7 +43,11 @@ export const ssh = async (
   const terminal = process.stdin.isTTY && process.stdout.isTTY
   const argv = machine.argv(terminal ? ['-t'] : [])
   const [text = ''] = command
-  const status = await handOver(command.length === 0 ? argv : [...argv, command.length === 1 ? text : pasteable(command)], signal)
+  const status = await handOver(
+    `ssh ${machine.name} session`,
+    command.length === 0 ? argv : [...argv, command.length === 1 ? text : pasteable(command)],
+    signal,
+  )
   // ssh exits with 255 if it has no connection. The command on the machine can do so, too.
   if (status === 255 && !signal?.aborted) await requireAnswer(machine)
   return status
@@ -64,8 +69,10 @@ export const kubectl = async (file: string | undefined, args: readonly string[],
   const { cluster, fleet } = await findRunning(file, () => {})
   const program = await kubectlFor(cluster, options)
   const needsRelay = (await fleet.isBehindProxy?.()) || (!fleet.isLab && cluster.endpoint.name !== undefined)
-  if (!needsRelay) return handOver([program, ...args], options.signal, { KUBECONFIG: path })
-  return withApiRelay({ cluster, fleet }, path, (KUBECONFIG) => handOver([program, ...args], options.signal, { KUBECONFIG }))
+  if (!needsRelay) return handOver('local kubectl', [program, ...args], options.signal, { KUBECONFIG: path })
+  return withApiRelay({ cluster, fleet }, path, (KUBECONFIG) =>
+    handOver('local kubectl', [program, ...args], options.signal, { KUBECONFIG }),
+  )
 }
 
 /**
@@ -73,12 +80,14 @@ export const kubectl = async (file: string | undefined, args: readonly string[],
  * `kill` reaches only quorate, so `stop` passes it on: `kubectl port-forward` would never end.
  */
 const handOver = async (
+  nameInTrace: string,
   argv: readonly string[],
   stop: AbortSignal | undefined,
   env: Readonly<Record<string, string>> = {},
 ): Promise<number> => {
   const [program = '', ...rest] = argv
   const child = spawn(program, rest, { stdio: 'inherit', env: { ...process.env, ...env } })
+  traceChild(child, nameInTrace, { interactive: true })
   const end = (): void => void child.kill('SIGTERM')
   if (stop?.aborted) end()
   stop?.addEventListener('abort', end)
