@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url'
 
 const framePattern = /((?:file:\/\/)?\/.*):(\d+):\d+\)?$/
 /** The bundler marks where each module starts. */
-const modulePattern = /^\/\/#region (\S+)/
+const modulePattern = /^\/\/ (\S+\.[cm]?js)$/
 const declarationPattern = /^(?:export )?(?:const|var|class|(?:async )?function\*?) (\w+)/
 
 const files = new Map<string, string[]>()
