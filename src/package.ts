@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { discardError } from './base/trace.js'
 
 interface Description {
   name?: string
@@ -10,7 +11,8 @@ interface Description {
 const describe = (folder: string): Description | undefined => {
   try {
     return JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as Description
-  } catch {
+  } catch (error) {
+    discardError(error)
     return
   }
 }

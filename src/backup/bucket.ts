@@ -1,4 +1,5 @@
 import { reasonOf } from '../base/reason.js'
+import { fallBackTo } from '../base/trace.js'
 import { S3Client, S3Error, type S3Upload } from '../client/s3.js'
 import { findS3Access } from '../client/s3-access.js'
 import { TransportError } from '../client/transport.js'
@@ -69,7 +70,7 @@ export const openBucket = (text: string, bucket: string, folder: string): Backup
     prepare: async () => {
       await list()
       // The credentials may not include the permission to list uploads.
-      await using(endAbandoned).catch(() => undefined)
+      await using(endAbandoned).catch(fallBackTo(undefined))
     },
     write: (name, source) =>
       using(async (client) => {

@@ -1,5 +1,6 @@
 import { promisify } from 'node:util'
 import { deflateRawSync, gzip } from 'node:zlib'
+import { fallBackTo } from '../base/trace.js'
 
 const gzipBlock = promisify(gzip)
 /** Node has four threads for such work. One remains for the files. */
@@ -24,7 +25,7 @@ export async function* compress(blocks: AsyncIterable<Buffer>): AsyncGenerator<B
   for await (const block of blocks) {
     const compressed = gzipBlock(block, { level: isWorthwhile(block) ? 1 : 0, chunkSize: block.length + 4096 })
     // The error is thrown when it is the turn of this block.
-    compressed.catch(() => undefined)
+    compressed.catch(fallBackTo(undefined))
     running.push(compressed)
     if (running.length === atOnce) yield* running.splice(0, 1)
   }

@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { lastLine, shellQuote } from '../machine/process.js'
 import { streamedCommand } from '../machine/remote-command.js'
 import { traceChild } from '../machine/trace-child.js'
@@ -47,12 +48,12 @@ export const openRemotePlace = (text: string, host: string, folder: string): Bac
     child.stderr.on('data', (chunk: Buffer) => {
       errors = (errors + chunk.toString('utf8')).slice(-2000)
     })
-    child.stdin.on('error', () => undefined)
+    child.stdin.on('error', fallBackTo(undefined))
     const ended = once(child, 'close').then(([code, signal]) => {
       if (code !== 0) throw new Error(signal ? `no progress for ${stallMs / 1000} s` : lastLine(errors) || `ssh ended with status ${code}`)
     })
     // The caller handles the error later. Without this, Node would report an unhandled rejection before.
-    ended.catch(() => undefined)
+    ended.catch(fallBackTo(undefined))
     return { child, moved, ended, output: after(child.stdout) }
   }
   const run = async (action: string, command: string): Promise<string> => {
@@ -86,7 +87,14 @@ export const openRemotePlace = (text: string, host: string, folder: string): Bac
           bytes += chunk.length
           moved()
           // If the command ends early, its own error is the reason, not the closed pipe.
-          if (!child.stdin.write(chunk)) await Promise.race([once(child.stdin, 'drain').catch(() => ended), ended])
+          if (!child.stdin.write(chunk))
+            await Promise.race([
+              once(child.stdin, 'drain').catch((error: unknown) => {
+                discardError(error)
+                return ended
+              }),
+              ended,
+            ])
         }
         child.stdin.end()
         await ended
@@ -96,7 +104,7 @@ export const openRemotePlace = (text: string, host: string, folder: string): Bac
         return bytes
       } catch (error) {
         child.kill()
-        await run('remove', `rm -f ${part}`).catch(() => undefined)
+        await run('remove', `rm -f ${part}`).catch(fallBackTo(undefined))
         throw error
       }
     },

@@ -3,6 +3,7 @@ import { createConnection } from 'node:net'
 import { resolve } from 'node:path'
 import { besideOf } from '../base/atomic-file.js'
 import { reasonOf } from '../base/reason.js'
+import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { EtcdClient } from '../client/etcd.js'
 import type { Dial } from '../client/transport.js'
@@ -73,7 +74,7 @@ const withEtcdIn = async <T>(
     const dial = dialPath(await place.socket('localhost:1'))
     const etcd = await place.start('etcd', [...member, ...flags])
     etcd.stdout.resume()
-    etcd.stdin.on('error', () => undefined)
+    etcd.stdin.on('error', fallBackTo(undefined))
     let said = ''
     let hasEnded = false
     etcd.stderr.on('data', (chunk: Buffer) => {

@@ -6,6 +6,7 @@ import { createGunzip } from 'node:zlib'
 import type { Decrypter } from 'age-encryption'
 import { reasonOf } from '../base/reason.js'
 import { sha256 } from '../base/sha256.js'
+import { fallBackTo } from '../base/trace.js'
 import { readTar, type TarEntry } from '../bundle/tar-read.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { decrypt } from './age-stream.js'
@@ -30,7 +31,7 @@ export const unpack = async (
   const damaged = (reason: string, cause?: unknown): ProblemError => problemError('backup-damaged', { name, reason }, { cause })
   const unzip = createGunzip({ chunkSize: 1 << 20 })
   // Its errors reach the reader of `unzip`.
-  const feeding = pipeline(decrypt(source, decrypter), unzip).catch(() => undefined)
+  const feeding = pipeline(decrypt(source, decrypter), unzip).catch(fallBackTo(undefined))
   const archive: AsyncIterableIterator<Buffer> = unzip[Symbol.asyncIterator]()
   try {
     const texts: Record<string, string> = {}

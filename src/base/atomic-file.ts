@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto'
 import { type FileHandle, link, open, readdir, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { isRunning } from './is-running.js'
+import { discardError, fallBackTo } from './trace.js'
 
 /*
  * Atomic file writes: after a killed process or a power failure, a reader finds either the complete file or none. A new file is written
@@ -23,7 +24,7 @@ export const besideOf = (path: string): string => `${path}.new-${process.pid}-${
 export const removeAbandoned = async (path: string): Promise<void> => {
   const folder = dirname(path)
   const start = `${basename(path)}.new-`
-  for (const name of await readdir(folder).catch(() => [])) {
+  for (const name of await readdir(folder).catch(fallBackTo([]))) {
     const pid = name.startsWith(start) ? Number.parseInt(name.slice(start.length), 10) : 0
     if (pid > 0 && !isRunning(pid)) await rm(join(folder, name), { recursive: true, force: true })
   }
@@ -62,7 +63,7 @@ const writeBeside = async <T>(
     await place(beside)
     return result
   } catch (error) {
-    await rm(beside, { force: true }).catch(() => undefined)
+    await rm(beside, { force: true }).catch(fallBackTo(undefined))
     throw withPath(error, path)
   }
 }
@@ -89,7 +90,10 @@ export const createFile = async (path: string, content: string): Promise<boolean
     await writeBeside(path, 0o600, (file) => file.writeFile(content), place)
     return true
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false
+    if ((error as NodeJS.ErrnoException).code === 'EEXIST') {
+      discardError(error)
+      return false
+    }
     throw error
   }
 }

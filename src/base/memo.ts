@@ -1,3 +1,5 @@
+import { discardError } from './trace.js'
+
 export interface Memo<T> {
   (key: string): Promise<T>
   forget(key: string): void
@@ -10,7 +12,8 @@ export const memo = <T>(ask: (key: string) => Promise<T>): Memo<T> => {
   const known = new Map<string, Promise<T>>()
   const keep = (key: string, asked: Promise<T>): Promise<T> => {
     known.set(key, asked)
-    asked.catch(() => {
+    asked.catch((error: unknown) => {
+      discardError(error)
       if (known.get(key) === asked) known.delete(key)
     })
     return asked

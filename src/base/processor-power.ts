@@ -1,6 +1,7 @@
 import { generateKeyPairSync, sign, verify } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
+import { discardError } from './trace.js'
 
 /** Processor time for one signature check of a TLS handshake on the reference, a core of an AMD EPYC at 2.6 GHz. */
 const referenceMs = 0.085
@@ -9,8 +10,9 @@ const [rounds, checksPerRound] = [5, 60]
 const textOf = (path: string): string => {
   try {
     return readFileSync(path, 'utf8').trim()
-  } catch {
+  } catch (error) {
     // Each version of control groups has only its own files.
+    discardError(error)
     return ''
   }
 }

@@ -1,4 +1,5 @@
 import { type Clock, realClock } from './clock.js'
+import { discardError } from './trace.js'
 
 export interface Patience {
   /** Pause between two attempts. */
@@ -30,6 +31,7 @@ export const until = async <T>(
     } catch (error) {
       signal?.throwIfAborted()
       if (!passing(error)) throw error
+      discardError(error)
       last = error
     }
     if (clock.nowMs() + everyMs > endMs) return late(last)

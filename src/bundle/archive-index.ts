@@ -1,5 +1,6 @@
 import { createReadStream } from 'node:fs'
 import { reasonOf } from '../base/reason.js'
+import { discardError } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 import { readTar } from './tar-read.js'
 
@@ -71,7 +72,8 @@ const parseIndex = (content: Buffer, refuse: (reason: string) => never): Archive
   let value: unknown
   try {
     value = JSON.parse(content.toString('utf8'))
-  } catch {
+  } catch (error) {
+    discardError(error)
     return refuse('its index is damaged')
   }
   if (!isIndex(value)) return refuse('its index is of another format')

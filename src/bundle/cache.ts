@@ -4,6 +4,7 @@ import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { syncPath } from '../base/atomic-file.js'
 import { isLinux } from '../base/processor.js'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { runProcess } from '../machine/process.js'
 import { type ProcessLock, tryProcessLock } from '../machine/process-lock.js'
@@ -85,12 +86,12 @@ export const openCache = (root: string = cacheRoot()): Cache => {
       await rm(leaving, { recursive: true, force: true })
     },
     sweep: async () => {
-      for (const name of await readdir(join(root, 'tmp')).catch(() => [])) {
+      for (const name of await readdir(join(root, 'tmp')).catch(fallBackTo([]))) {
         const lock = await tryProcessLock(lockName(root, name.replace(/\.[^.]*$/, '')))
         if (!lock) continue
         await rm(join(root, 'tmp', name), { recursive: true, force: true }).finally(() => lock.release())
       }
-      for (const name of await readdir(join(root, 'downloads')).catch(() => [])) {
+      for (const name of await readdir(join(root, 'downloads')).catch(fallBackTo([]))) {
         const path = join(root, 'downloads', name)
         const { mtimeMs } = await stat(path)
         if (Date.now() - mtimeMs > keptDownloadMs) await rm(path, { force: true })
@@ -147,7 +148,8 @@ const ownerOf = async (root: string, label: string): Promise<string> => {
   try {
     const { pid, since } = JSON.parse(await readFile(join(root, 'tmp', `${label}.owner`), 'utf8')) as { pid: number; since: string }
     return `quorate, process ${pid}, since ${since.slice(11, 19)} UTC`
-  } catch {
+  } catch (error) {
+    discardError(error)
     return 'another quorate'
   }
 }

@@ -1,4 +1,5 @@
 import { runsHere } from '../base/processor.js'
+import { discardError } from '../base/trace.js'
 import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
 import type { Source } from './bundle.js'
@@ -12,7 +13,8 @@ const canDownload = async (releases: readonly ReleasePin[], signal: AbortSignal 
   const url = releases.find((pin) => pin.url)?.url
   if (url === undefined) return false
   const options = { method: 'HEAD', patience: { stallMs: 2000, attempts: 1, pauseMs: 0 }, ...(signal ? { signal } : {}) } as const
-  return withAnswer(mirrored(url), options, async (answer) => answer.ok).catch(() => {
+  return withAnswer(mirrored(url), options, async (answer) => answer.ok).catch((error: unknown) => {
+    discardError(error)
     signal?.throwIfAborted()
     return false
   })

@@ -1,6 +1,7 @@
 import { mkdir, open, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { digestOfFile } from '../base/file-digest.js'
+import { fallBackTo } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 import { type HttpOptions, withAnswer, withRetries } from './http.js'
 import type { Answer } from './request.js'
@@ -16,11 +17,7 @@ export interface Download extends HttpOptions {
   onBytes?: (done: number, total: number) => void
 }
 
-const sizeOf = (path: string): Promise<number> =>
-  stat(path).then(
-    (s) => s.size,
-    () => 0,
-  )
+const sizeOf = (path: string): Promise<number> => stat(path).then((s) => s.size, fallBackTo(0))
 
 /** Digest of a file, with the algorithm of the expected one. */
 const digestLike = async ({ digest, signal }: Download, path: string): Promise<string> => {

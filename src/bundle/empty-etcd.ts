@@ -3,6 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { discardError } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { runProcess } from '../machine/process.js'
 import { problemError } from '../model/problem.js'
@@ -35,7 +36,10 @@ export const makeEmptySnapshot = async (out: string, bin: string, signal?: Abort
   const child = spawn(command, args, { stdio: 'ignore' })
   const ended = new Promise<void>((done) => {
     child.once('exit', () => done())
-    child.once('error', () => done())
+    child.once('error', (error: unknown) => {
+      discardError(error)
+      done()
+    })
   })
   try {
     let failed = { exit: 0, stderr: '' }

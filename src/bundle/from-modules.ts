@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { fallBackTo } from '../base/trace.js'
 import type { Emit } from '../model/event.js'
 import type { Cache, ProduceOptions } from './cache.js'
 import { keyOf } from './digest.js'
@@ -63,7 +64,7 @@ export const programsFromModules = async (
           return { pin, packages: all }
         }
         const packages = list()
-        packages.catch(() => undefined)
+        packages.catch(fallBackTo(undefined))
         listed.set(pin, packages)
       }
       amount(0, 0, 'packages', 'fetching sources')

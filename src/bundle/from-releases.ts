@@ -1,5 +1,6 @@
 import { chmod, copyFile, link, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { discardError } from '../base/trace.js'
 import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
 import { layerPath, splitIntoLayers } from './base-layers.js'
@@ -112,7 +113,11 @@ const fetchRelease = async (
     const to = downloadPath(cache, pin, file.digest)
     await download({ ...options, ...file, to, onBytes: (done, total) => bytes.set(file, done, total || file.size) })
     const [program = ''] = pin.programs
-    if (!pin.unpack) await link(to, join(out, program)).catch(() => copyFile(to, join(out, program)))
+    if (!pin.unpack)
+      await link(to, join(out, program)).catch((error: unknown) => {
+        discardError(error)
+        return copyFile(to, join(out, program))
+      })
     // A program may be in several layers. The uppermost layer counts, and it comes first here.
     else for (const path of await unpackFiles(to, missing, options.signal)) missing.delete(path)
     await (keepsLayers ? rename(to, layerPath(out, files.length - 1 - i)) : rm(to))

@@ -2,6 +2,7 @@ import { mkdir, readFile, rename } from 'node:fs/promises'
 import { availableParallelism, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { defaultProcessor, nodeArch } from '../base/processor.js'
+import { fallBackTo } from '../base/trace.js'
 import { runProcess } from '../machine/process.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
@@ -40,18 +41,14 @@ const isOldGo = (version: string): boolean => {
 
 /** Returns "go1.26.8". Throws go-missing if Go is not installed, go-too-old if it cannot read the go.mod files. */
 export const goVersion = async (): Promise<string> => {
-  const result = await runProcess(['go', 'env', 'GOVERSION'], { timeoutMs: 20_000 }).catch(() => undefined)
+  const result = await runProcess(['go', 'env', 'GOVERSION'], { timeoutMs: 20_000 }).catch(fallBackTo(undefined))
   if (!result) throw problemError('go-missing')
   const version = result.stdout.trim()
   if (isOldGo(version)) throw problemError('go-too-old', { version })
   return version
 }
 
-export const canCompile = (): Promise<boolean> =>
-  goVersion().then(
-    () => true,
-    () => false,
-  )
+export const canCompile = (): Promise<boolean> => goVersion().then(() => true, fallBackTo(false))
 
 /** All inputs of `buildModule`, for the key of the cache. The go.sum contains the digest of every source. */
 export const buildInputs = async (dir: string, { processor = defaultProcessor(), ...pin }: ModulePin, go: string): Promise<unknown[]> => [

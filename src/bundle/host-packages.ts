@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs'
+import { fallBackTo } from '../base/trace.js'
 import { runProcess } from '../machine/process.js'
 import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
@@ -49,7 +50,7 @@ let last: Promise<unknown> = Promise.resolve()
 /** Installs what is missing for a purpose. Calls wait for each other, because apt-get runs only once at a time. */
 export const ensureHostPackages = (emit: Emit, purpose: Purpose): Promise<void> => {
   const own = last.then(() => installPackages(emit, purpose, missingPackages(purpose)))
-  last = own.catch(() => undefined)
+  last = own.catch(fallBackTo(undefined))
   return own
 }
 

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { discardError } from '../base/trace.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { type Answer, request } from './request.js'
 
@@ -81,6 +82,7 @@ export const withRetries = async <T>(
       best = Math.max(best, headway())
       if (error instanceof Refused || failed >= attempts)
         throw problemError('download-failed', { url, reason: reasonOf(error) }, { cause: error })
+      discardError(error)
       await sleep(Math.min(10_000, pauseMs * 2 ** (failed - 1)), undefined, signal ? { signal } : {})
     }
   }
@@ -117,7 +119,8 @@ export const getText = (url: string, options: HttpOptions = {}): Promise<{ text:
 export const sizeAt = (url: string, options: HttpOptions = {}): Promise<number> =>
   withAnswer(url, { ...options, method: 'HEAD' }, async (answer) =>
     answer.status === 200 ? Number(answer.headers.get('content-length') ?? 0) : 0,
-  ).catch(() => {
+  ).catch((error: unknown) => {
+    discardError(error)
     options.signal?.throwIfAborted()
     return 0
   })

@@ -3,6 +3,7 @@ import { closeSync, existsSync, openSync } from 'node:fs'
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { discardError } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { runProcess } from '../machine/process.js'
 import { contained } from './contained.js'
@@ -38,7 +39,10 @@ export const withImageStore = async (
   closeSync(log)
   const ended = new Promise<void>((done) => {
     child.once('exit', () => done())
-    child.once('error', () => done())
+    child.once('error', (error: unknown) => {
+      discardError(error)
+      done()
+    })
   })
   try {
     await until(

@@ -1,5 +1,6 @@
 import { chmod, copyFile, link, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { discardError } from '../base/trace.js'
 import { makeEmptySnapshot } from './empty-etcd.js'
 import type { Pins } from './pins.js'
 
@@ -33,7 +34,10 @@ export const makeLayer = async (
     for (const name of names) {
       const from = pathOf(name)
       const to = join(root, folder, name)
-      await link(from, to).catch(() => copyFile(from, to))
+      await link(from, to).catch((error: unknown) => {
+        discardError(error)
+        return copyFile(from, to)
+      })
       await chmod(to, 0o755)
     }
   }

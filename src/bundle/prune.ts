@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { lstat, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { fallBackTo } from '../base/trace.js'
 import type { Cache } from './cache.js'
 import { labLabels } from './lab-rootfs.js'
 import { readyBundles, readyName } from './ready.js'
@@ -52,7 +53,7 @@ export const pruneCache = async (cache: Cache, { used, pinsDir, dryRun = false }
   const needed = new Set([...ofBundles, ...(await labLabels(pinsDir))])
   const paths = [...used, existsSync(mounts) ? await readFile(mounts, 'utf8') : '']
   const names: string[] = []
-  for (const label of (await readdir(objects).catch(() => [])).sort()) {
+  for (const label of (await readdir(objects).catch(fallBackTo([]))).sort()) {
     const { mtimeMs } = await lstat(join(objects, label))
     const isUsed = needed.has(label) || paths.some((path) => path.includes(`${objects}/${label}/`))
     if (!isUsed && Date.now() - mtimeMs > keptMs) names.push(label)
@@ -60,7 +61,7 @@ export const pruneCache = async (cache: Cache, { used, pinsDir, dryRun = false }
   const pruned = { names, bytes: await sizeOf(names.map((label) => join(objects, label))) }
   if (dryRun) return pruned
   const known = ready.map(({ key, bundle }) => readyName(key, bundle.source))
-  for (const name of await readdir(cache.root).catch(() => []))
+  for (const name of await readdir(cache.root).catch(fallBackTo([])))
     if (/^ready-.*\.json$/.test(name) && !known.includes(name)) await rm(join(cache.root, name), { force: true })
   for (const label of names) await cache.remove(label)
   return pruned

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
 import { nodeArch } from '../base/processor.js'
 import { sha256 } from '../base/sha256.js'
+import { discardError } from '../base/trace.js'
 import { compareVersions } from '../config/version-change.js'
 import { isPinned, isSupported, kubernetesVersions } from '../config/versions.js'
 import { type Bundle, isForLabs, type ReadyBundle, type Source } from './bundle.js'
@@ -77,8 +78,9 @@ export const readReady = async (root: string, key: string, sources: readonly Sou
       const bundle = withPaths(stored, (path) => join(root, path))
       await Promise.all(pathsOf(bundle).map((path) => stat(path)))
       return bundle
-    } catch {
+    } catch (error) {
       // The bundle was never built, or the cache was cleared. It is built from the remaining parts.
+      discardError(error)
     }
   }
   return undefined

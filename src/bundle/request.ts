@@ -2,6 +2,7 @@ import { once } from 'node:events'
 import * as http from 'node:http'
 import * as https from 'node:https'
 import type { Duplex } from 'node:stream'
+import { fallBackTo } from '../base/trace.js'
 import { proxyInEnvironment } from '../client/proxy.js'
 import { trustedAuthorities } from './authorities.js'
 
@@ -57,7 +58,7 @@ const send = async (url: URL, { signal, ...options }: Request): Promise<http.Inc
         : https.request(url, { ...all, agent: false, socket: await tunnel(proxy, url, signal) } as object)
   const answered = once(request.end(), 'response')
   // Later errors also end the body, which reports them.
-  request.on('error', () => undefined)
+  request.on('error', fallBackTo(undefined))
   const [answer] = (await answered) as [http.IncomingMessage]
   return answer
 }

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { sha256 } from '../base/sha256.js'
+import { fallBackTo } from '../base/trace.js'
 import type { Emit } from '../model/event.js'
 import { type Problem, problem } from '../model/problem.js'
 import { compareTree, type ManifestEntry, manifestName } from './manifest.js'
@@ -20,7 +21,7 @@ export interface VerifyOptions {
 /** Verifies one object: its list with the expected digest, then all its files with the list. */
 const verifyObject = async ({ at, anyOwner, signal }: VerifyOptions, label: string, expected: string): Promise<Problem[]> => {
   const dir = join(at, label)
-  const list = await readFile(join(dir, manifestName)).catch(() => undefined)
+  const list = await readFile(join(dir, manifestName)).catch(fallBackTo(undefined))
   const found = list ? `sha256:${sha256(list)}` : 'nothing'
   if (!list || found !== `sha256:${expected}`)
     return [problem('digest-mismatch', { name: `${label}/${manifestName}`, expected: `sha256:${expected}`, found })]

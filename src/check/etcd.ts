@@ -1,3 +1,4 @@
+import { discardError } from '../base/trace.js'
 import { fullShare } from '../etcd/reclaim.js'
 import { isTooLargeToHash, mostHashedBytes } from '../etcd/whole-store.js'
 import { type Cluster, etcdMachines, quorumOf } from '../model/cluster.js'
@@ -39,7 +40,8 @@ const perMember = (cluster: Cluster, observed: Observed, look: (facts: EtcdFacts
 const hostOf = (url: string): string => {
   try {
     return new URL(url).hostname
-  } catch {
+  } catch (error) {
+    discardError(error)
     return url
   }
 }

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { discardError } from '../base/trace.js'
 import { mayHoldSecret } from '../config/typed-secrets.js'
 import type { Position } from '../model/problem.js'
 
@@ -11,7 +12,8 @@ export const lineReader = (cwd: string): ((at: Position) => string | undefined) 
     if (!lines) {
       try {
         lines = readFileSync(resolve(cwd, at.file), 'utf8').split('\n')
-      } catch {
+      } catch (error) {
+        discardError(error)
         lines = []
       }
       files.set(at.file, lines)

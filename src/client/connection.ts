@@ -1,6 +1,7 @@
 import { Agent } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { connect, createSecureContext, type PeerCertificate, type SecureContext, type TLSSocket } from 'node:tls'
+import { fallBackTo } from '../base/trace.js'
 import type { Dial, Phase, TlsIdentity, TlsSource } from './transport.js'
 
 /** State of one call. It is updated here, so that a timeout can report the phase. */
@@ -100,7 +101,7 @@ export class EndpointAgent extends Agent {
       const give = (error: Error) => {
         finish()
         // A late error of a socket without a listener must not end the process.
-        socket.on('error', () => {})
+        socket.on('error', fallBackTo(undefined))
         socket.destroy()
         raw.destroy()
         reject(error)

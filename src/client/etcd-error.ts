@@ -1,3 +1,4 @@
+import { discardError } from '../base/trace.js'
 import { ProblemError, problem } from '../model/problem.js'
 import type { Outcome } from './transport.js'
 
@@ -71,7 +72,8 @@ export const etcdErrorOf = (body: string | GatewayStatus, status: number, endpoi
   let parsed: GatewayStatus
   try {
     parsed = typeof body === 'string' ? (JSON.parse(body) as GatewayStatus) : body
-  } catch {
+  } catch (error) {
+    discardError(error)
     const text = String(body).trim().slice(0, 300) || `HTTP ${status}`
     // Not an etcd response: a wrong port, or the gateway is disabled. etcd did not receive the call.
     return new EtcdError(status === 404 ? 12 : 2, text, endpoint, what)

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../base/trace.js'
 import type { EtcdMemberFacts } from '../model/observed.js'
 import { etcdErrorOf } from './etcd-error.js'
 import {
@@ -82,7 +83,7 @@ export class EtcdClient {
   /** etcd 3.5 has its quota only there. 0 if they cannot be read. The page is large, so its value counts for a while. */
   async #quotaOfMetrics(options?: CallOptions): Promise<number> {
     if (performance.now() < this.#quota.untilMs) return this.#quota.bytes
-    const answer = await this.#http.request({ method: 'GET', path: '/metrics', repeatable: true, ...options }).catch(() => undefined)
+    const answer = await this.#http.request({ method: 'GET', path: '/metrics', repeatable: true, ...options }).catch(fallBackTo(undefined))
     const bytes = Number(/^etcd_server_quota_backend_bytes (\S+)$/m.exec(answer?.body.toString('utf8') ?? '')?.[1] ?? 0)
     if (answer) this.#quota = { bytes, untilMs: performance.now() + 5000 }
     return bytes

@@ -1,6 +1,7 @@
 import { connect, type IncomingHttpHeaders } from 'node:http2'
 import type { Socket } from 'node:net'
 import { reasonOf } from '../base/reason.js'
+import { fallBackTo } from '../base/trace.js'
 import { type CallState, type Endpoint, EndpointAgent } from './connection.js'
 import { EtcdError } from './etcd-error.js'
 import { traceRequest } from './trace-request.js'
@@ -53,7 +54,7 @@ async function* readMessages(target: Endpoint, method: string, { idleMs, signal 
     settings: { initialWindowSize: windowBytes, maxFrameSize: 1 << 20 },
   })
   // The stream reports the same error.
-  session.on('error', () => undefined)
+  session.on('error', fallBackTo(undefined))
   session.once('connect', () => session.destroyed || session.setLocalWindowSize(windowBytes))
   const stream = session.request(
     { ':method': 'POST', ':path': method, 'content-type': 'application/grpc', te: 'trailers' },

@@ -1,6 +1,7 @@
 import { type IncomingHttpHeaders, type IncomingMessage, request as startRequest } from 'node:http'
 import type { PeerCertificate } from 'node:tls'
 import { reasonOf } from '../base/reason.js'
+import { discardError } from '../base/trace.js'
 import { type CallState, type Endpoint, EndpointAgent } from './connection.js'
 import { traceRequest } from './trace-request.js'
 import { type Phase, TransportError } from './transport.js'
@@ -82,7 +83,10 @@ export class HttpClient {
       // If the virtual IP has moved, all other connections are broken too, and each shows that only when it is used.
       this.#agent.closeIdle()
       // A server may close an idle connection just when a request starts. Nothing was processed, so the request is sent once more.
-      if (repeatable && error.reused) return await this.#once(options)
+      if (repeatable && error.reused) {
+        discardError(error)
+        return await this.#once(options)
+      }
       throw error
     }
   }

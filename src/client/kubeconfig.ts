@@ -1,4 +1,5 @@
 import { parse } from 'yaml'
+import { discardError } from '../base/trace.js'
 
 export type KubeconfigFields = Record<string, unknown>
 
@@ -42,7 +43,8 @@ export const hostAndPort = (server: unknown, defaultPort?: number): { host: stri
 export const serverIn = (text: string | undefined): { host: string; port: number } | undefined => {
   try {
     return text?.includes('clusters') ? hostAndPort(contextIn(text).cluster.server) : undefined
-  } catch {
+  } catch (error) {
+    discardError(error)
     return undefined
   }
 }

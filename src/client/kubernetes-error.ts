@@ -1,3 +1,4 @@
+import { discardError } from '../base/trace.js'
 import { ProblemError, problem } from '../model/problem.js'
 import type { HttpAnswer } from './http.js'
 import { TransportError } from './transport.js'
@@ -29,8 +30,9 @@ export const apiErrorOf = (status: number, body: string, endpoint: string, what:
     if (parsed && typeof parsed === 'object') {
       return new ApiError(parsed.code ?? status, parsed.reason ?? 'Unknown', clip(parsed.message ?? ''), endpoint, what)
     }
-  } catch {
+  } catch (error) {
     // Not JSON: used as text below.
+    discardError(error)
   }
   return new ApiError(status, 'Unknown', clip(body.trim()), endpoint, what)
 }
@@ -40,7 +42,8 @@ export const jsonOf = <T>(answer: HttpAnswer, endpoint: string, what: string): T
   if (answer.status < 200 || answer.status > 299) throw apiErrorOf(answer.status, text, endpoint, what)
   try {
     return JSON.parse(text) as T
-  } catch {
+  } catch (error) {
+    discardError(error)
     throw new ApiError(answer.status, 'Unknown', `not JSON: ${clip(text)}`, endpoint, what)
   }
 }

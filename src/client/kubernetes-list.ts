@@ -1,3 +1,4 @@
+import { discardError } from '../base/trace.js'
 import type { CallOptions, HttpClient } from './http.js'
 import { ApiError, jsonOf } from './kubernetes-error.js'
 import type { KubernetesList } from './kubernetes-object.js'
@@ -55,6 +56,7 @@ export const listObjects = async <T>(http: HttpClient, path: string, options: Li
       return await readPages<T>(http, path, options)
     } catch (error) {
       if (!(error instanceof ApiError && error.status === 410) || attempt === mostAttempts) throw error
+      discardError(error)
     }
   }
 }

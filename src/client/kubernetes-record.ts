@@ -1,4 +1,5 @@
 import { gunzipSync, gzipSync } from 'node:zlib'
+import { discardError } from '../base/trace.js'
 import type { CallOptions } from './http.js'
 import type { KubernetesClient } from './kubernetes.js'
 import { type KubernetesObject, keyOf } from './kubernetes-object.js'
@@ -28,7 +29,8 @@ export const readRecord = async (
   try {
     const objects: KubernetesObject[] = JSON.parse(gunzipSync(Buffer.from(found?.data?.objects ?? '', 'base64')).toString())
     return new Map(objects.map((object) => [keyOf(object), object]))
-  } catch {
+  } catch (error) {
+    discardError(error)
     return new Map()
   }
 }

@@ -1,4 +1,5 @@
 import type { PeerCertificate } from 'node:tls'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { type CallOptions, type HttpAnswer, HttpClient } from './http.js'
 import { ApiError, apiErrorOf, jsonOf } from './kubernetes-error.js'
 import { type ListOptions, listObjects } from './kubernetes-list.js'
@@ -65,7 +66,7 @@ export class KubernetesClient {
     const newcomer = new KubernetesClient(this.#target)
     try {
       // Any request makes a TLS handshake.
-      await newcomer.readyz(options).catch(() => undefined)
+      await newcomer.readyz(options).catch(fallBackTo(undefined))
       return newcomer.#http.peerCertificate
     } finally {
       newcomer.close()
@@ -107,7 +108,7 @@ export class KubernetesClient {
     try {
       return await this.get<T>(path, options)
     } catch (error) {
-      if (error instanceof ApiError && error.status === 404) return undefined
+      if (error instanceof ApiError && error.status === 404) return discardError(error)
       throw error
     }
   }

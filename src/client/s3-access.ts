@@ -3,6 +3,7 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { rootCertificates } from 'node:tls'
 import { sectionIn } from '../base/ini.js'
+import { fallBackTo } from '../base/trace.js'
 import { proxyFor } from './proxy.js'
 
 /** Address and credentials of a server for S3. */
@@ -28,14 +29,11 @@ export const serverIn = ({ region = 'us-east-1', endpoint_url }: Record<string, 
 
 const systemAuthorities = '/etc/ssl/certs/ca-certificates.crt'
 
-const textOf = (path: string): Promise<string> => readFile(path, 'utf8').catch(() => '')
+const textOf = (path: string): Promise<string> => readFile(path, 'utf8').catch(fallBackTo(''))
 
 /** A file with secrets, which only its owner may read. A missing file is empty. */
 const secretsIn = async (path: string): Promise<string> => {
-  const mode = await stat(path).then(
-    (file) => file.mode,
-    () => 0,
-  )
+  const mode = await stat(path).then((file) => file.mode, fallBackTo(0))
   if (mode & 0o077) throw new Error(`other users can read ${path}; run chmod 600 ${path}`)
   return textOf(path)
 }

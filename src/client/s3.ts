@@ -3,6 +3,7 @@ import { isIP } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { AwsV4Signer } from 'aws4fetch'
 import { sha256 } from '../base/sha256.js'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { HttpClient } from './http.js'
 import { dialThrough } from './proxy.js'
 import type { S3Access } from './s3-access.js'
@@ -125,7 +126,7 @@ export class S3Client {
       // The server answers with success before it has joined the parts, and may still report an error.
       if (answer.includes('<Error>')) throw errorIn(500, answer)
     } catch (error) {
-      await this.endUpload({ key, uploadId }).catch(() => undefined)
+      await this.endUpload({ key, uploadId }).catch(fallBackTo(undefined))
       throw error
     }
   }
@@ -170,6 +171,7 @@ export class S3Client {
       } catch (error) {
         const pauseMs = pausesMs[tries]
         if (pauseMs === undefined || !isPassing(error)) throw error
+        discardError(error)
         await sleep(pauseMs)
       }
     }

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { type Document, LineCounter, parseDocument, visit, type YAMLError } from 'yaml'
+import { discardError } from '../base/trace.js'
 import type { Cluster, Hosted } from '../model/cluster.js'
 import { type Position, type Problem, problem } from '../model/problem.js'
 import { type ProblemName, problemCodes } from '../model/problem-codes.js'
@@ -140,7 +141,8 @@ export const loadLocatedFile = async (path: string, find?: FindHost): Promise<Lo
   let text: string
   try {
     text = new TextDecoder('utf-8', { fatal: true }).decode(bytes)
-  } catch {
+  } catch (error) {
+    discardError(error)
     const isUtf16 = ['fffe', 'feff'].includes(bytes.toString('hex', 0, 2))
     const reason = isUtf16 ? 'it is UTF-16 text; save it as UTF-8' : 'it is not UTF-8 text'
     return { problems: [problem('unreadable-cluster-file', { file: path, reason })] }

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
+import { discardError } from '../base/trace.js'
 import { localPaths, type PathKind } from '../model/settings/kinds.js'
 import type { FieldPath } from './finding.js'
 import { type Wire, wireSchema } from './v1alpha1.js'
@@ -14,7 +15,8 @@ const pathIn = (file: string, path: string): string =>
 export const readOrEmpty = (path: string): string => {
   try {
     return readFileSync(path, 'utf8')
-  } catch {
+  } catch (error) {
+    discardError(error)
     return ''
   }
 }

@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { pemBlocks } from '../base/pem.js'
+import { discardError } from '../base/trace.js'
 import type { SurveyedCertificate } from '../model/survey.js'
 
 const describe = (path: string, pem: string): SurveyedCertificate[] => {
@@ -7,8 +8,9 @@ const describe = (path: string, pem: string): SurveyedCertificate[] => {
     const { subject = '', validTo, ca, subjectAltName = '' } = new X509Certificate(pem)
     const names = [...subjectAltName.matchAll(/(?:DNS|IP Address):([^,]+)/g)].map(([, name = '']) => name)
     return [{ path, pem, subject: /^CN=(.*)$/m.exec(subject)?.[1] ?? '', notAfterMs: Date.parse(validTo), isAuthority: ca, names }]
-  } catch {
+  } catch (error) {
     // The program that uses a damaged file does not run, which is reported.
+    discardError(error)
     return []
   }
 }

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { reasonOf } from '../base/reason.js'
+import { discardError } from '../base/trace.js'
 import type { KubeconfigFields } from '../client/kubeconfig.js'
 import { traceChild } from '../machine/trace-child.js'
 
@@ -54,8 +55,9 @@ export const runLogin = async (exec: ExecConfig, cluster: KubeconfigFields, fold
   try {
     const found: ExecStatus = JSON.parse(output).status
     if (found.token || found.clientKeyData) return found
-  } catch {
+  } catch (error) {
     // The message of the parser can quote a token.
+    discardError(error)
   }
   throw none
 }

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { lookup } from 'node:dns/promises'
 import { rmdir } from 'node:fs/promises'
 import { resolve } from 'node:path'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { controlDirOf } from '../machine/control-dir.js'
 import { runProcess } from '../machine/process.js'
 import type { SshMachine } from '../machine/ssh.js'
@@ -109,7 +110,10 @@ export class Logins {
     const resolved = direct
       ? await lookup(host, 4).then(
           (found) => found.address,
-          () => host,
+          (error: unknown) => {
+            discardError(error)
+            return host
+          },
         )
       : host
     const isItsName = host === destination && resolved === address
@@ -131,6 +135,6 @@ export class Logins {
 
   async close(): Promise<void> {
     await Promise.all([...this.#open.values()].map((machine) => machine.close()))
-    await rmdir(this.#controlDir).catch(() => undefined)
+    await rmdir(this.#controlDir).catch(fallBackTo(undefined))
   }
 }

@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { basename } from 'node:path/posix'
 import { reasonOf } from '../base/reason.js'
+import { discardError } from '../base/trace.js'
 import type { Endpoint } from '../client/connection.js'
 import { type HttpAnswer, HttpClient, type HttpRequest } from '../client/http.js'
 import { ApiError, jsonOf } from '../client/kubernetes-error.js'
@@ -81,9 +82,10 @@ export const surveyApi = async (
     const { gitVersion } = await get('/version')
     const raw = http.peerCertificate?.raw
     const [certificate] = raw ? certificatesIn(server, new X509Certificate(raw).toString()) : []
-    const slice = get('/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes').catch(async () =>
-      asSlice(await get('/api/v1/namespaces/default/endpoints/kubernetes')),
-    )
+    const slice = get('/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes').catch(async (error: unknown) => {
+      discardError(error)
+      return asSlice(await get('/api/v1/namespaces/default/endpoints/kubernetes'))
+    })
     const [nodes, pods, daemonSets, deployments, services, networkPolicies, ofPlugin, disruptionBudgets, kubernetes, apiServers, ...maps] =
       await Promise.all([
         attempt('nodes', list('/api/v1/nodes')),

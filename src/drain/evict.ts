@@ -1,3 +1,4 @@
+import { discardError } from '../base/trace.js'
 import { apiErrorOf } from '../client/kubernetes-error.js'
 import type { NodeClient } from './access.js'
 import { type Pod, podName } from './pods.js'
@@ -14,7 +15,8 @@ const passing: readonly [status: number, text: string][] = [
 const causeIn = (body: string): string | undefined => {
   try {
     return (JSON.parse(body) as { details?: { causes?: { message?: string }[] } }).details?.causes?.[0]?.message
-  } catch {
+  } catch (error) {
+    discardError(error)
     return undefined
   }
 }

@@ -1,4 +1,5 @@
 import { monotonicMs } from '../base/clock.js'
+import { fallBackTo } from '../base/trace.js'
 import type { FaultSpec } from '../faults/fault.js'
 import { randomOf } from '../faults/random.js'
 import { recordFault } from '../history/store.js'
@@ -165,7 +166,9 @@ const requireRecovered = async (
   options: FaultsOptions,
 ): Promise<ProblemError | undefined> => {
   // Throws only after an abort.
-  const waited = await environment.waitForClaims(repairedWithinMs, options.signal, excusedOf(environment, options)).catch(() => undefined)
+  const waited = await environment
+    .waitForClaims(repairedWithinMs, options.signal, excusedOf(environment, options))
+    .catch(fallBackTo(undefined))
   return failureOf(environment, after, waited?.results ?? [], options)
 }
 

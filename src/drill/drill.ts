@@ -1,4 +1,5 @@
 import { monotonicMs } from '../base/clock.js'
+import { fallBackTo } from '../base/trace.js'
 import type { FaultSpec } from '../faults/fault.js'
 import type { HostsNow } from '../faults/on-hosts.js'
 import { componentsOf } from '../faults/what-is-lost.js'
@@ -106,7 +107,7 @@ export const runDrill = async (environment: DrillEnvironment, options: DrillOpti
     stopReports()
     await recording.measurement.stop()
   }
-  const claims = signal.aborted ? undefined : await environment.check().catch(() => undefined)
+  const claims = signal.aborted ? undefined : await environment.check().catch(fallBackTo(undefined))
   const ended: DrillHead = {
     ...head,
     state: problem ? 'failed' : signal.aborted ? 'interrupted' : 'done',

@@ -1,4 +1,5 @@
 import { monotonicMs } from '../base/clock.js'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import type { EtcdClient } from '../client/etcd.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
@@ -60,10 +61,13 @@ export const readFinals = async (
   const ask = async (one: FinalSource): Promise<FinalState | undefined> => {
     let last: FinalState | undefined
     const read = async (): Promise<FinalState | undefined> => {
-      last = (await one.read().catch(() => undefined)) ?? last
+      last = (await one.read().catch(fallBackTo(undefined))) ?? last
       return last && last.revision >= atLeast ? last : undefined
     }
-    return until({ everyMs, withinMs: untilMs - monotonicMs(), signal }, read, () => last).catch(() => last)
+    return until({ everyMs, withinMs: untilMs - monotonicMs(), signal }, read, () => last).catch((error: unknown) => {
+      discardError(error)
+      return last
+    })
   }
   const answers = await Promise.all(sources.map(ask))
   return {

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { reasonOf } from '../base/reason.js'
+import { discardError } from '../base/trace.js'
 import { NdjsonWriter, readNdjson } from '../history/ndjson.js'
 import type { RunHead } from '../history/store.js'
 import type { CheckResult } from '../model/check.js'
@@ -148,7 +149,8 @@ export const readFaultRecord = async (directory: string): Promise<FaultRecord | 
   let text: string
   try {
     text = await readFile(file, 'utf8')
-  } catch {
+  } catch (error) {
+    discardError(error)
     return undefined
   }
   try {

@@ -1,5 +1,6 @@
 import { monotonicMs, pause } from '../base/clock.js'
 import { reasonOf } from '../base/reason.js'
+import { fallBackTo } from '../base/trace.js'
 import { unlessAborted } from '../base/unless-aborted.js'
 import type { ActiveFault } from '../faults/active-fault.js'
 import type { FaultSpec } from '../faults/fault.js'
@@ -150,7 +151,7 @@ export class FaultRun {
   async #watchClaim(untilMs: number): Promise<void> {
     const wanted = this.record.claimSeen
     while (wanted && !wanted.seen && monotonicMs() < untilMs && !this.options.signal.aborted) {
-      const results = await this.environment.check([wanted.id]).catch(() => [])
+      const results = await this.environment.check([wanted.id]).catch(fallBackTo([]))
       wanted.seen = results.some((one) => one.id === wanted.id && one.verdict === 'False')
       if (!wanted.seen) await pause(claimEveryMs, this.options.signal)
     }

@@ -1,4 +1,5 @@
 import { type Instant, pause, readClock } from '../base/clock.js'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { type EtcdError, etcdErrorOf } from '../client/etcd-error.js'
 import { compareBody, type KeyValue, keyValueOf, type RawKeyValue, rangeBody } from '../client/etcd-kv.js'
 import { base64Of, numberOf } from '../client/etcd-value.js'
@@ -35,7 +36,8 @@ const holderOf = (kv: KeyValue): Value => {
   const token = String(kv.createRevision)
   try {
     return { ...(JSON.parse(kv.value.toString('utf8')) as Value), token }
-  } catch {
+  } catch (error) {
+    discardError(error)
     return { identity: kv.value.toString('utf8').slice(0, 200), token }
   }
 }
@@ -185,7 +187,7 @@ export class EtcdLock implements Lock {
         const term: EtcdTerm = { token: String(numberOf(raw.header?.revision)), renewedAt, ttlMs: grantedMs, leaseId }
         return term
       } finally {
-        if (!taken) void this.#revoke(leaseId).catch(() => {})
+        if (!taken) void this.#revoke(leaseId).catch(fallBackTo(undefined))
       }
     })
   }
@@ -214,7 +216,10 @@ export class EtcdLock implements Lock {
       await this.#on((client) => this.#post(client, 'lease/revoke', { ID: leaseId }, this.#requestMs))
     } catch (error) {
       // The lease does not exist any more, which is the desired result.
-      if (error instanceof ProblemError && (error as EtcdError).codeName === 'NOT_FOUND') return
+      if (error instanceof ProblemError && (error as EtcdError).codeName === 'NOT_FOUND') {
+        discardError(error)
+        return
+      }
       throw error
     }
   }

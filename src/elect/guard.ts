@@ -4,6 +4,7 @@ import { EventEmitter } from 'node:events'
 import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { readClock } from '../base/clock.js'
+import { fallBackTo } from '../base/trace.js'
 import { packageProgram } from '../package.js'
 import { leftMs } from './clock.js'
 import { type Deadlines, eachLine, type FromGuard, lineOf, type ToGuard } from './guard-message.js'
@@ -52,7 +53,7 @@ export class Guard extends EventEmitter<{ message: [FromGuard] }> {
       stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
     })
     this.#channel = this.#process.stdio[3] as Duplex
-    this.#channel.on('error', () => {})
+    this.#channel.on('error', fallBackTo(undefined))
     this.#channel.on(
       'data',
       eachLine((line) => this.#hear(JSON.parse(line) as FromGuard)),

@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process'
+import { discardError } from '../base/trace.js'
 import type { EmitElect } from './event.js'
 
 export type HookName = 'on-elected' | 'on-lost' | 'on-change'
@@ -35,8 +36,9 @@ export class Hooks {
         if (child.pid) {
           try {
             process.kill(-child.pid, 'SIGKILL')
-          } catch {
+          } catch (error) {
             // The process has just ended.
+            discardError(error)
           }
         }
       }, limitMs)

@@ -1,4 +1,5 @@
 import { type Instant, readClock } from '../base/clock.js'
+import { discardError } from '../base/trace.js'
 import { type HttpAnswer, HttpClient } from '../client/http.js'
 import { ApiError, apiErrorOf, jsonOf } from '../client/kubernetes-error.js'
 import { linesOf } from '../client/lines.js'
@@ -84,7 +85,7 @@ export class KubernetesLock implements Lock {
     try {
       return jsonOf<LeaseObject>(answer, this.endpoint, `GET ${this.#path}`)
     } catch (error) {
-      if (isGone(error)) return undefined
+      if (isGone(error)) return discardError(error)
       throw error
     }
   }
@@ -153,6 +154,7 @@ export class KubernetesLock implements Lock {
       })
     } catch (error) {
       if (!quiet.signal.aborted || signal.aborted) throw error
+      discardError(error)
     } finally {
       clearTimeout(timer)
       signal.removeEventListener('abort', onAbort)
@@ -169,7 +171,7 @@ export class KubernetesLock implements Lock {
       const term: LeaseTerm = { token: tokenOfLease(lease, this.endpoint), renewedAt, ttlMs, lease }
       return term
     } catch (error) {
-      if (isConflict(error) || (before && isGone(error))) return undefined
+      if (isConflict(error) || (before && isGone(error))) return discardError(error)
       throw error
     }
   }
@@ -184,8 +186,12 @@ export class KubernetesLock implements Lock {
         held.lease = await this.#write('PUT', renewedLease(held.lease, term.token), left)
         return startedAt
       } catch (error) {
-        if (isGone(error)) return 'lost'
+        if (isGone(error)) {
+          discardError(error)
+          return 'lost'
+        }
         if (!isConflict(error)) throw error
+        discardError(error)
       }
       // The Lease has changed: by a renewal of this process whose response was lost, by a change of its labels, or by the next holder.
       const now = await this.#look(Math.max(1, Math.round(deadlineMs - (performance.now() - begun))))
@@ -203,6 +209,7 @@ export class KubernetesLock implements Lock {
     } catch (error) {
       // Another process has it, or it was deleted. In both cases it is released.
       if (!isGone(error) && !isConflict(error)) throw error
+      discardError(error)
     }
   }
 }

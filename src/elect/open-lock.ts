@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { accessSync, constants, readFileSync, statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { delimiter, join, resolve } from 'node:path'
+import { discardError } from '../base/trace.js'
 import type { TlsIdentity } from '../client/transport.js'
 import { problemError } from '../model/problem.js'
 import { dialTcp } from './dial.js'
@@ -107,8 +108,9 @@ export const findProgram = (program: string, env: Readonly<Record<string, string
     try {
       accessSync(path, constants.X_OK)
       if (statSync(path).isFile()) return path
-    } catch {
+    } catch (error) {
       // Not in this directory.
+      discardError(error)
     }
   }
   throw problemError('elected-command-not-started', { command: program, reason: 'the program does not exist or is not executable' })

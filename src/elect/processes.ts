@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs'
+import { discardError } from '../base/trace.js'
 
 interface Stat {
   state: string
@@ -22,7 +23,8 @@ export const statOf = (pid: number): Stat | undefined => {
       threads: Number(fields[17]),
       startTime: fields[19] ?? '',
     }
-  } catch {
+  } catch (error) {
+    discardError(error)
     return undefined
   }
 }
@@ -30,7 +32,8 @@ export const statOf = (pid: number): Stat | undefined => {
 export const environmentOf = (pid: number): string[] => {
   try {
     return readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0')
-  } catch {
+  } catch (error) {
+    discardError(error)
     return []
   }
 }
@@ -75,8 +78,9 @@ export const membersOf = (family: Family): number[] =>
 export const send = (pid: number, signal: NodeJS.Signals): void => {
   try {
     process.kill(pid, signal)
-  } catch {
+  } catch (error) {
     // The process has just ended.
+    discardError(error)
   }
 }
 

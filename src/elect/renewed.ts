@@ -1,4 +1,5 @@
 import { createSecureContext } from 'node:tls'
+import { discardError } from '../base/trace.js'
 import type { TlsIdentity } from '../client/transport.js'
 
 /**
@@ -14,8 +15,9 @@ export const renewed = (read: () => TlsIdentity): (() => TlsIdentity) => {
         createSecureContext(now)
         last = now
       }
-    } catch {
+    } catch (error) {
       // The files are being renewed.
+      discardError(error)
     }
     return last
   }
@@ -27,8 +29,9 @@ export const renewedToken = (read: () => string | undefined): (() => string) => 
   return () => {
     try {
       last = read() ?? last
-    } catch {
+    } catch (error) {
       // The file is being renewed.
+      discardError(error)
     }
     return last
   }

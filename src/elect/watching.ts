@@ -1,3 +1,5 @@
+import { discardError } from '../base/trace.js'
+
 /**
  * Runs `work` with a signal that aborts after `limitMs`. That is not an error: the caller then checks again. Rejects with other errors of
  * `work`, and with the reason of `outer` if that aborts.
@@ -16,6 +18,7 @@ export const watching = async (limitMs: number, outer: AbortSignal, work: (until
     await work(both.signal)
   } catch (error) {
     if (inTime || outer.aborted) throw error
+    discardError(error)
   } finally {
     clearTimeout(timer)
     outer.removeEventListener('abort', onAbort)

@@ -1,4 +1,5 @@
 import { fieldsOf } from '../base/protobuf.js'
+import { discardError } from '../base/trace.js'
 
 /** The state of an etcd member's data, read from a copy. */
 export interface DataCopy {
@@ -54,7 +55,8 @@ export const parseCopy = (machine: string, text: string): DataCopy | DamagedCopy
       objects,
       ...(writtenAt ? { writtenAt } : {}),
     }
-  } catch {
+  } catch (error) {
+    discardError(error)
     return { machine, reason: 'etcd did not respond to all requests', unexamined: true }
   }
 }

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import type { Fleet } from '../machine/fleet.js'
 import { guestScript } from '../machine/guest-script.js'
@@ -36,7 +37,7 @@ const startMs = 60_000
 export const serves = ({ etcd, signal, clock }: EtcdAccess, machine: string, withinMs = 0): Promise<boolean> => {
   const client = etcd.find((one) => one.machine === machine)?.client
   const look = async (): Promise<boolean | undefined> => {
-    const status = await client?.status({ deadlineMs: 4000 }).catch(() => undefined)
+    const status = await client?.status({ deadlineMs: 4000 }).catch(fallBackTo(undefined))
     return status && status.leaderId !== '0' ? !isCorrupt(status) : undefined
   }
   return until({ everyMs: 1000, withinMs, signal, clock }, look, () => false)

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../base/trace.js'
 import type { EtcdStatus } from '../client/etcd.js'
 import { etcdMachines, type MachineSpec } from '../model/cluster.js'
 import type { EtcdMemberFacts } from '../model/observed.js'
@@ -13,12 +14,12 @@ export interface MemberList {
 /** The member list of a majority. Undefined if no majority responds. */
 export const agreedMembers = async ({ etcd }: EtcdAccess): Promise<MemberList | undefined> => {
   const asked = etcd.map(async ({ client }) => ({ client, members: await client.memberList({ deadlineMs: 4000 }) }))
-  return Promise.any(asked).catch(() => undefined)
+  return Promise.any(asked).catch(fallBackTo(undefined))
 }
 
 /** The same, with time for an election, or for members that have just started. */
 export const agreedWithin = (access: EtcdAccess, patienceMs: number): Promise<MemberList | undefined> =>
-  retry(access, access.cluster.name, 'reading the member list', () => agreedMembers(access), patienceMs).catch(() => undefined)
+  retry(access, access.cluster.name, 'reading the member list', () => agreedMembers(access), patienceMs).catch(fallBackTo(undefined))
 
 export const memberAt = (members: readonly EtcdMemberFacts[], machine: Pick<MachineSpec, 'address'>): EtcdMemberFacts | undefined =>
   members.find((one) => one.peerUrls.includes(etcdPeerUrl(machine)))
@@ -53,7 +54,7 @@ export const askMember = async <T>(
   if (url === undefined) return undefined
   const known = etcd.find(({ client }) => client.endpoint === new URL(url).host)?.client
   const client = known ?? list.client.otherMember(url)
-  const answer = await question(client).catch(() => undefined)
+  const answer = await question(client).catch(fallBackTo(undefined))
   if (!known) client.close()
   return answer
 }

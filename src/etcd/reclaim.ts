@@ -1,3 +1,4 @@
+import { discardError } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 import type { EtcdAccess } from './access.js'
 import { type Defragmented, defragment } from './defragment.js'
@@ -28,6 +29,7 @@ export const reclaimSpace = async (access: EtcdAccess, { always = false } = {}):
   await client.compact(before.revision, { physical: true, deadlineMs: compactDeadlineMs(before.dbSizeBytes) }).catch((error: unknown) => {
     // An interrupted run has already deleted this history.
     if (!/compacted/.test(String(error))) throw error
+    discardError(error)
   })
   const done = await defragment(access, { always: true })
   // Each member raises its own alarm when a client writes to it, also in the meantime.

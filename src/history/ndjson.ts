@@ -1,5 +1,6 @@
 import { type FileHandle, open, readFile } from 'node:fs/promises'
 import { reasonOf } from '../base/reason.js'
+import { discardError } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 
 /** Number of bytes that are collected before a write. */
@@ -112,7 +113,10 @@ export const readNdjson = async <T>(path: string): Promise<NdjsonContent<T>> => 
   try {
     text = await readFile(path, 'utf8')
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return { records: [] }
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') {
+      discardError(error)
+      return { records: [] }
+    }
     throw problemError('no-recorded-run', { directory: path, reason: reasonOf(error) }, { cause: error })
   }
   const lines = text.split('\n')

@@ -2,6 +2,7 @@ import { mkdir, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
 import { reasonOf } from '../base/reason.js'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 import { NdjsonWriter, readNdjson } from './ndjson.js'
 import type { FinalState, History, MemberHash, Operation, WatchEvent } from './types.js'
@@ -44,7 +45,7 @@ const readWhole = async <T>(path: string): Promise<T | undefined> => {
   try {
     text = await readFile(path, 'utf8')
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return discardError(error)
     throw problemError('no-recorded-run', { directory: path, reason: reasonOf(error) }, { cause: error })
   }
   try {
@@ -110,7 +111,7 @@ export const readRun = async (directory: string): Promise<{ head: RunHead; fault
   const head = await readWhole<RunHead>(file)
   if (head === undefined) throw problemError('no-recorded-run', { directory, reason: 'there is no run.json' })
   if (head.v !== 1) throw problemError('record-version-unsupported', { file, found: String(head.v), known: 1 })
-  const names = await readdir(join(directory, 'faults')).catch(() => [])
+  const names = await readdir(join(directory, 'faults')).catch(fallBackTo([]))
   const faults = names
     .map((name) => /^(\d{3,})-(.+)$/.exec(name))
     .filter((match) => match !== null)

@@ -1,6 +1,7 @@
 import { mkdir, mkdtemp, readFile, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { besideOf, removeAbandoned, replaceFile } from '../base/atomic-file.js'
+import { discardError } from '../base/trace.js'
 import { followIndexes, type Image, largestManifest, type Manifest, parseManifest } from './manifest.js'
 
 /** A folder with the parts of images has one file for each, named by its digest, as in the OCI image layout. A file is complete or absent. */
@@ -12,6 +13,7 @@ export const sizeAt = (path: string): Promise<number | undefined> =>
     ({ size }) => size,
     (error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOENT') throw error
+      discardError(error)
       return undefined
     },
   )

@@ -2,6 +2,7 @@ import { lstat, mkdir, readdir, readFile, rm, utimes } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
 import { sha256 } from '../base/sha256.js'
+import { fallBackTo } from '../base/trace.js'
 import { cacheRoot } from '../bundle/cache.js'
 import { blobPath, readImage } from './blobs.js'
 import { type Image, partsOf } from './manifest.js'
@@ -17,8 +18,8 @@ const tagPath = (folder: string, reference: Reference): string => join(folder, '
 
 /** The image that a name had at its last pull. Undefined unless all of its parts are there, so that a damaged one is pulled again. */
 export const cachedImage = async (folder: string, reference: Reference, platform?: string): Promise<Image | undefined> => {
-  const digest = reference.digest ?? (await readFile(tagPath(folder, reference), 'utf8').catch(() => undefined))
-  return isDigest(digest) ? readImage(folder, digest, platform).catch(() => undefined) : undefined
+  const digest = reference.digest ?? (await readFile(tagPath(folder, reference), 'utf8').catch(fallBackTo(undefined)))
+  return isDigest(digest) ? readImage(folder, digest, platform).catch(fallBackTo(undefined)) : undefined
 }
 
 /** Records the use of a complete image, and the content of its tag. */
@@ -27,7 +28,7 @@ export const recordPull = async (folder: string, reference: Reference, image: Im
   await Promise.all(partsOf(image).map(({ digest }) => utimes(blobPath(folder, digest), now, now)))
   if (reference.digest) return
   const path = tagPath(folder, reference)
-  if ((await readFile(path, 'utf8').catch(() => '')) === image.top.digest) return utimes(path, now, now)
+  if ((await readFile(path, 'utf8').catch(fallBackTo(''))) === image.top.digest) return utimes(path, now, now)
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
   await replaceFile(path, image.top.digest)
 }
@@ -36,9 +37,9 @@ export const recordPull = async (folder: string, reference: Reference, image: Im
 export const pruneImageCache = async (folder: string, forMs: number, { dryRun = false } = {}): Promise<{ bytes: number }> => {
   let bytes = 0
   for (const part of ['tags', 'blobs/sha256'])
-    for (const name of await readdir(join(folder, part)).catch(() => [])) {
+    for (const name of await readdir(join(folder, part)).catch(fallBackTo([]))) {
       const path = join(folder, part, name)
-      const file = await lstat(path).catch(() => undefined)
+      const file = await lstat(path).catch(fallBackTo(undefined))
       if (!file || (forMs > 0 && Date.now() - file.mtimeMs < forMs)) continue
       if (!dryRun) await rm(path, { force: true })
       bytes += file.size

@@ -3,6 +3,7 @@ import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { moveIntoPlace, replaceFile } from '../base/atomic-file.js'
 import { groupBy } from '../base/group-by.js'
+import { discardError } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 import { blobPath, sizeAt } from './blobs.js'
 import { type Image, ownPlatform, partsOf } from './manifest.js'
@@ -40,7 +41,10 @@ export const readLoaded = async (folder: string): Promise<Loaded> => {
       throw new Error('an entry is invalid')
     return { images, removed }
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return { images: [], removed: [] }
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') {
+      discardError(error)
+      return { images: [], removed: [] }
+    }
     throw problemError('image-store-damaged', { folder, reason: (error as Error).message }, { cause: error })
   }
 }

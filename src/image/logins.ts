@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
+import { discardError } from '../base/trace.js'
 import { lastLine, runProcess } from '../machine/process.js'
 import type { Reference } from './reference.js'
 import { sudoUserOf } from './sudo-user.js'
@@ -36,12 +37,14 @@ const loginFiles = async (env: NodeJS.ProcessEnv): Promise<{ path: string; prefi
 const readLogins = async (path: string): Promise<LoginFile> => {
   const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (!['ENOENT', 'ENOTDIR', 'EACCES'].includes(error.code ?? '')) throw error
+    discardError(error)
     return ''
   })
   try {
     return JSON.parse(text.trim() || '{}') ?? {}
-  } catch {
+  } catch (error) {
     // The message of the parser quotes the file, which contains passwords.
+    discardError(error)
     throw new Error(`${path} is not valid JSON`)
   }
 }
@@ -64,7 +67,8 @@ const askHelper = async (helper: string, server: string, prefix: readonly string
     const { Username, Secret } = JSON.parse(stdout) as { Username: string; Secret: string }
     const auth = (text: string): string => Buffer.from(text).toString('base64')
     return Username === '<token>' ? { auth: auth('<token>:'), identitytoken: Secret } : { auth: auth(`${Username}:${Secret}`) }
-  } catch {
+  } catch (error) {
+    discardError(error)
     throw new Error(`${program} did not answer with a login`)
   }
 }

@@ -1,5 +1,6 @@
 import { readFile, rm } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { fallBackTo } from '../base/trace.js'
 import { blobPath, readManifest, sizeAt, writeBlob } from './blobs.js'
 import { cachedImage, recordPull } from './cache.js'
 import { followIndexes, type Image, type Manifest, requirePlatform } from './manifest.js'
@@ -46,7 +47,7 @@ export const openPuller = (options: PullerOptions): ((reference: Reference) => P
   const [oneLookup, oneDownload] = [shared<Pull>(), shared<void>()]
 
   const manifestOf = async (reference: Reference): Promise<Manifest> => {
-    const known = reference.digest && (await readManifest(folder, reference.digest).catch(() => undefined))
+    const known = reference.digest && (await readManifest(folder, reference.digest).catch(fallBackTo(undefined)))
     if (known) return known
     const manifest = await fetchManifest(options, reference)
     await writeBlob(folder, manifest)
@@ -61,7 +62,7 @@ export const openPuller = (options: PullerOptions): ((reference: Reference) => P
       // skopeo trusts every file that exists.
       for (const [i, { digest, size }] of blobs.entries()) if (before[i] !== size) await rm(blobPath(folder, digest), { force: true })
       await fetchBlobs(options, reference, async (unfinished) =>
-        options.onProgress?.(unfinished + sum(await sizes().catch(() => [])), sum(blobs.map(({ size }) => size))),
+        options.onProgress?.(unfinished + sum(await sizes().catch(fallBackTo([]))), sum(blobs.map(({ size }) => size))),
       )
     }
     if (blobs[0]?.mediaType?.endsWith('json')) requirePlatform(await readFile(blobPath(folder, blobs[0].digest)), platform)
@@ -75,7 +76,7 @@ export const openPuller = (options: PullerOptions): ((reference: Reference) => P
       .then(() => recordPull(folder, reference, image))
       .catch((error: unknown) => Promise.reject(asPullError(error)))
     // The caller may have stopped waiting. The next pull meets the same error.
-    complete.catch(() => undefined)
+    complete.catch(fallBackTo(undefined))
     return { image, complete }
   }
 

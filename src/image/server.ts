@@ -2,6 +2,7 @@ import { open } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { pipeline } from 'node:stream/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { blobPath, readManifest, sizeAt } from './blobs.js'
 import { findLoaded } from './loaded.js'
@@ -61,7 +62,7 @@ export const imageServer = ({ cache, pull, loadedOf, log, answerMs = 20_000 }: S
     const end = (): void => {
       ended = true
     }
-    complete.then(end, end)
+    complete.catch(fallBackTo(undefined)).then(end)
     const attempt = async (): Promise<true | undefined> => {
       if ((await sizeAt(path)) !== undefined) return true
       return ended ? complete.then(() => true) : undefined

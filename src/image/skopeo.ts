@@ -3,6 +3,7 @@ import { open, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { reasonOf } from '../base/reason.js'
 import { sha256 } from '../base/sha256.js'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { contained } from '../bundle/contained.js'
 import { lastLine, runProcess } from '../machine/process.js'
 import { sizeAt, withScratch, writeBlob } from './blobs.js'
@@ -75,8 +76,8 @@ export const fetchManifest = (client: Client, reference: Reference): Promise<Man
   })
 
 const sizeOfFiles = async (folder: string): Promise<number> => {
-  const names = await readdir(folder).catch(() => [])
-  const sizes = await Promise.all(names.map((name) => sizeAt(join(folder, name)).catch(() => 0)))
+  const names = await readdir(folder).catch(fallBackTo([]))
+  const sizes = await Promise.all(names.map((name) => sizeAt(join(folder, name)).catch(fallBackTo(0))))
   return sizes.reduce((sum: number, size) => sum + (size ?? 0), 0)
 }
 
@@ -104,6 +105,7 @@ export const fetchBlobs = (client: Client, reference: Reference, onProgress: (by
       const run = (command: Command, more: string[]): Promise<string> => skopeo({ ...client, signal }, scratch, command, reference, more)
       await run('copy', [`oci:${scratch}:image`, '--preserve-digests', ...flags]).catch(async (error: unknown) => {
         if (!reasonOf(error).includes('unknown flag: --preserve-digests')) throw error
+        discardError(error)
         // Before version 1.6, as in Ubuntu 22.04, skopeo keeps the layers but converts the configuration.
         await run('copy', [`oci:${scratch}:image`, '--dest-oci-accept-uncompressed-layers', ...flags])
         const bytes = Buffer.from(await run('inspect', ['--config', '--raw']))

@@ -2,6 +2,7 @@ import { constants } from 'node:fs'
 import { copyFile, mkdir, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { reasonOf } from '../base/reason.js'
+import { fallBackTo } from '../base/trace.js'
 import type { Emit } from '../model/event.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
@@ -108,7 +109,7 @@ const asProblem = (source: string, error: unknown): ProblemError => {
  */
 export const readSource = async (source: string, folder: string, options: SourceOptions): Promise<NamedImage[]> => {
   try {
-    const file = await stat(source).catch(() => undefined)
+    const file = await stat(source).catch(fallBackTo(undefined))
     return await (file?.isFile() ? fromArchive(source, source, folder, options) : fromName(source, folder, options))
   } catch (error) {
     options.signal.throwIfAborted()

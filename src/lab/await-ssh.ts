@@ -1,3 +1,4 @@
+import { discardError, fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { problemError } from '../model/problem.js'
 import { consoleTail, isRunning } from './container.js'
@@ -32,7 +33,7 @@ export const awaitSsh = async (paths: LabPaths, machine: string, address: string
 }
 
 const greeting = async (paths: LabPaths, address: string, timeoutMs: number): Promise<boolean> => {
-  const socket = await dialThroughRelay(paths, address, sshPort, { timeoutMs }).catch(() => undefined)
+  const socket = await dialThroughRelay(paths, address, sshPort, { timeoutMs }).catch(fallBackTo(undefined))
   if (!socket) return false
   return await new Promise((done) => {
     const finish = (yes: boolean): void => {
@@ -42,7 +43,10 @@ const greeting = async (paths: LabPaths, address: string, timeoutMs: number): Pr
     }
     const timer = setTimeout(() => finish(false), timeoutMs)
     socket.once('data', (chunk: Buffer) => finish(chunk.toString('latin1').startsWith('SSH-2.0')))
-    socket.once('error', () => finish(false))
+    socket.once('error', (error: unknown) => {
+      discardError(error)
+      finish(false)
+    })
     socket.once('close', () => finish(false))
     socket.resume()
   })

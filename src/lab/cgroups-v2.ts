@@ -1,4 +1,5 @@
 import { writeFile } from 'node:fs/promises'
+import { fallBackTo } from '../base/trace.js'
 import { runProcess, shellQuote } from '../machine/process.js'
 import { type Cgroups, labWeight, processesBelow, removeTree } from './cgroups.js'
 
@@ -35,7 +36,7 @@ export const cgroupsOfSystemd = (lab: string, base: string): Cgroups => {
     },
     setWeight: (machine, weight) => systemctl('set-property', '--runtime', scopeOf(machine), `CPUWeight=${weight * ordinary}`),
     // A unit that no longer exists is not an error. While it exists, no other unit with its name can start.
-    remove: (machine) => systemctl('stop', machine ? scopeOf(machine) : slice).catch(() => undefined),
+    remove: (machine) => systemctl('stop', machine ? scopeOf(machine) : slice).catch(fallBackTo(undefined)),
   }
 }
 

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { readdir, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { discardError, fallBackTo } from '../base/trace.js'
 
 /** The control groups of one lab. For the kernel, each machine is a group that can be weighted, frozen and measured. */
 export interface Cgroups {
@@ -29,15 +30,16 @@ export const processesBelow = (dir: string): number[] => {
     const own = readFileSync(join(dir, 'cgroup.procs'), 'utf8').split('\n').filter(Boolean).map(Number)
     const below = readdirSync(dir, { withFileTypes: true }).filter((entry) => entry.isDirectory())
     return [...own, ...below.flatMap((entry) => processesBelow(join(dir, entry.name)))]
-  } catch {
+  } catch (error) {
     // The group was removed in the meantime, so it has no processes.
+    discardError(error)
     return []
   }
 }
 
 /** Removes a group and its subgroups. Groups that still contain processes stay. */
 export const removeTree = async (dir: string): Promise<void> => {
-  const entries = await readdir(dir, { withFileTypes: true }).catch(() => [])
+  const entries = await readdir(dir, { withFileTypes: true }).catch(fallBackTo([]))
   for (const entry of entries) if (entry.isDirectory()) await removeTree(join(dir, entry.name))
-  await rmdir(dir).catch(() => undefined)
+  await rmdir(dir).catch(fallBackTo(undefined))
 }

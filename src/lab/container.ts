@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { closeSync, openSync, readFileSync } from 'node:fs'
 import { mkdir, readFile, realpath, rm, stat } from 'node:fs/promises'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { guestScript } from '../machine/guest-script.js'
 import { runProcess } from '../machine/process.js'
@@ -88,14 +89,14 @@ export const startContainer = async (paths: LabPaths, cluster: string, machine: 
   })
   closeSync(log)
   const failed = new Promise<never>((_, reject) => child.once('error', reject))
-  failed.catch(() => undefined)
+  failed.catch(fallBackTo(undefined))
   child.unref()
   if (child.pid === undefined) await failed
   else await recordProcess(m.pid, child.pid)
 }
 
 export const consoleTail = async (paths: LabPaths, machine: string): Promise<string> =>
-  (await readFile(paths.machine(machine).console, 'utf8').catch(() => '')).slice(-300).trim()
+  (await readFile(paths.machine(machine).console, 'utf8').catch(fallBackTo(''))).slice(-300).trim()
 
 /** The machine's network interface on the bridge. nspawn truncates names to the 15 characters that an interface name may have. */
 const cableOf = (cluster: string, machine: string): string => `vb-${containerName(cluster, machine)}`.slice(0, 15)
@@ -127,7 +128,7 @@ const endDeadlineMs = 10_000
  */
 const killProcesses = async (paths: LabPaths, machine: string): Promise<void> => {
   const groups = mountedCgroups(paths.cgroup)
-  await groups.setFrozen(machine, false).catch(() => undefined)
+  await groups.setFrozen(machine, false).catch(fallBackTo(undefined))
   let pids = new Set<number>()
   const end = async (): Promise<true | undefined> => {
     const launcher = await readOwned(paths.machine(machine).pid)
@@ -144,7 +145,10 @@ const killProcesses = async (paths: LabPaths, machine: string): Promise<void> =>
 /** Unmounts everything at and below a directory, the latest mount first. */
 const unmountAll = async (path: string): Promise<void> => {
   // The kernel lists mounts without symbolic links, but the state directory can be one.
-  const dir = await realpath(path).catch(() => path)
+  const dir = await realpath(path).catch((error: unknown) => {
+    discardError(error)
+    return path
+  })
   const mounts = readFileSync('/proc/self/mounts', 'utf8')
     .split('\n')
     .map((line) => (line.split(' ')[1] ?? '').replaceAll('\\040', ' '))
@@ -159,7 +163,7 @@ const unmountAll = async (path: string): Promise<void> => {
  */
 const nspawnNotes = async (paths: LabPaths, cluster: string, machine: string): Promise<string[]> => {
   const container = containerName(cluster, machine)
-  const root = await stat(paths.machine(machine).root).catch(() => undefined)
+  const root = await stat(paths.machine(machine).root).catch(fallBackTo(undefined))
   return [
     `/run/systemd/nspawn/propagate/${container}`,
     `/run/systemd/nspawn/unix-export/${container}`,

@@ -1,4 +1,5 @@
 import { readFile, writeFile } from 'node:fs/promises'
+import { discardError, fallBackTo } from '../base/trace.js'
 import type { Emit } from '../model/event.js'
 import { problemError } from '../model/problem.js'
 
@@ -42,7 +43,7 @@ export const raiseHostLimits = async (machines: number, emit: Emit = () => undef
   const raised: string[] = []
   for (const { name, needed, wanted } of limitsFor(machines)) {
     const path = pathOf(name, root)
-    const now = Number(await readFile(path, 'utf8').catch(() => 'NaN'))
+    const now = Number(await readFile(path, 'utf8').catch(fallBackTo('NaN')))
     // Raised in advance, so that another lab of the same size fits.
     if (Number.isNaN(now) || now >= 2 * needed || now >= wanted) continue
     try {
@@ -50,6 +51,7 @@ export const raiseHostLimits = async (machines: number, emit: Emit = () => undef
       raised.push(`${name} ${now} -> ${wanted}`)
     } catch (error) {
       if (now < needed) throw problemError('kernel-limit-too-low', { name, now, needed, wanted, machines }, { cause: error })
+      discardError(error)
     }
   }
   if (raised.length > 0) emit({ type: 'note', level: 'info', text: `raised limits of this computer: ${raised.join(', ')}` })

@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises'
+import { fallBackTo } from '../base/trace.js'
 import type { MachineSpec } from '../model/cluster.js'
 import { problemError } from '../model/problem.js'
 
@@ -12,7 +13,7 @@ const mibOf = ({ roles }: MachineSpec): number =>
  */
 export const requireMemory = async (machines: readonly MachineSpec[], meminfo = '/proc/meminfo'): Promise<void> => {
   const needed = machines.reduce((sum, machine) => sum + mibOf(machine), 0)
-  const text = await readFile(meminfo, 'utf8').catch(() => '')
+  const text = await readFile(meminfo, 'utf8').catch(fallBackTo(''))
   const available = Math.floor(Number(/^MemAvailable: +(\d+) kB$/m.exec(text)?.[1]) / 1024)
   if (available < needed) throw problemError('memory-too-small', { needed, available, machines: machines.length })
 }

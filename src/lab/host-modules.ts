@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
+import { fallBackTo } from '../base/trace.js'
 import { ensureHostPackages } from '../bundle/host-packages.js'
 import { isDualStack } from '../features/dual-stack/model.js'
 import { proxyModules } from '../features/proxy-mode/model.js'
@@ -15,8 +16,8 @@ import { problemError } from '../model/problem.js'
  */
 export const loadBridgeFilter = async (emit: Emit = () => undefined, folder = '/proc/sys/net/bridge'): Promise<void> => {
   if (existsSync(folder)) return
-  await ensureHostPackages(emit, 'modules').catch(() => undefined)
-  await runProcess(['modprobe', 'br_netfilter'], { timeoutMs: 10_000 }).catch(() => undefined)
+  await ensureHostPackages(emit, 'modules').catch(fallBackTo(undefined))
+  await runProcess(['modprobe', 'br_netfilter'], { timeoutMs: 10_000 }).catch(fallBackTo(undefined))
   if (existsSync(folder)) {
     // Otherwise, the firewall of this computer would also apply to virtual machines on its bridges. Each lab machine has its own settings.
     for (const protocol of ['iptables', 'ip6tables', 'arptables']) await writeFile(`${folder}/bridge-nf-call-${protocol}`, '0')

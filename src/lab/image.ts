@@ -1,5 +1,6 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { fallBackTo } from '../base/trace.js'
 
 /** The part of a bundle that the machines of a lab are created from. */
 export interface LabImage {
@@ -19,9 +20,9 @@ export const readImage = async (dir: string): Promise<LabImage> => JSON.parse(aw
 
 /** The images of all lab machines on this computer, running or not. */
 export const imagesInUse = async (stateRoot: string): Promise<LabImage[]> => {
-  const entries = async (dir: string): Promise<string[]> => (await readdir(dir).catch(() => [])).map((name) => join(dir, name))
+  const entries = async (dir: string): Promise<string[]> => (await readdir(dir).catch(fallBackTo([]))).map((name) => join(dir, name))
   const labs = await entries(join(stateRoot, 'labs'))
   const machines = (await Promise.all(labs.map((lab) => entries(join(lab, 'machines'))))).flat()
-  const texts = await Promise.all(machines.map((dir) => readFile(imagePath(dir), 'utf8').catch(() => undefined)))
+  const texts = await Promise.all(machines.map((dir) => readFile(imagePath(dir), 'utf8').catch(fallBackTo(undefined))))
   return texts.flatMap((text) => (text === undefined ? [] : [JSON.parse(text) as LabImage]))
 }

@@ -2,6 +2,7 @@ import { statSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
+import { fallBackTo } from '../base/trace.js'
 import { shellQuote } from '../machine/process.js'
 import { runLocked } from './locked.js'
 import type { MachineKeys } from './machine-root.js'
@@ -28,7 +29,7 @@ export const labKeys = async (
   const authorizedKey = await readFile(`${paths.identity}.pub`, 'utf8')
   const keys = new Map<string, MachineKeys>()
   // Keep the keys of machines that leave the cluster, because quorate still connects to them.
-  const before = (await readFile(paths.knownHosts, 'utf8').catch(() => '')).split('\n')
+  const before = (await readFile(paths.knownHosts, 'utf8').catch(fallBackTo(''))).split('\n')
   const known = before.filter((line) => line !== '' && !machines.some((m) => line.startsWith(`${m.address} `)))
   for (const m of machines) {
     const hostKey = await readFile(join(dir, m.name), 'utf8')

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
+import { fallBackTo } from '../base/trace.js'
 import { ensureHostPackages } from '../bundle/host-packages.js'
 import { controlDirOf } from '../machine/control-dir.js'
 import type { Fleet } from '../machine/fleet.js'
@@ -191,7 +192,7 @@ export const openLab = (cluster: Cluster, stateRoot: string): Lab => {
       favoured = machine
       if (before === undefined) return
       // A machine that was not started, or has ended, has no group whose weight could be changed.
-      await groups.setWeight(before, weightOf(cluster, before)).catch(() => undefined)
+      await groups.setWeight(before, weightOf(cluster, before)).catch(fallBackTo(undefined))
     },
     relayPort: async () => (await readRelay(paths))?.port,
   }
@@ -216,7 +217,7 @@ const markGuest = async (paths: LabPaths, host: string): Promise<void> => {
 
 /** The lab whose network this one shares. Undefined if it has its own. */
 export const hostLabOf = async (cluster: string, stateRoot: string): Promise<string | undefined> =>
-  (await readFile(labPaths(stateRoot, cluster).guestOf, 'utf8').catch(() => '')).trim() || undefined
+  (await readFile(labPaths(stateRoot, cluster).guestOf, 'utf8').catch(fallBackTo(''))).trim() || undefined
 
 /** Labs whose machines use the network of this one. */
 export const guestsOf = async (cluster: string, stateRoot: string): Promise<string[]> => {
@@ -227,4 +228,4 @@ export const guestsOf = async (cluster: string, stateRoot: string): Promise<stri
 
 /** Names of the labs on this computer, running or not. */
 export const listLabs = async (stateRoot: string): Promise<string[]> =>
-  (await readdir(join(stateRoot, 'labs')).catch(() => [])).filter((name) => !name.startsWith('.')).sort()
+  (await readdir(join(stateRoot, 'labs')).catch(fallBackTo([]))).filter((name) => !name.startsWith('.')).sort()

@@ -1,5 +1,6 @@
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { fallBackTo } from '../base/trace.js'
 import type { CommandResult } from '../machine/machine.js'
 import { runProcess, shellQuote } from '../machine/process.js'
 import type { LabPaths } from './paths.js'
@@ -27,7 +28,7 @@ export const runLocked = async (paths: LabPaths, name: string, script: string): 
  */
 export const beginRemoval = async (paths: LabPaths): Promise<void> => {
   await writeFile(flagOf(paths), '')
-  const names = await readdir(folderOf(paths)).catch(() => [])
+  const names = await readdir(folderOf(paths)).catch(fallBackTo([]))
   await Promise.all(
     names.map((name) => runProcess(['flock', '-w', '10', join(folderOf(paths), name), 'true'], { allowFailure: true, timeoutMs: 12_000 })),
   )

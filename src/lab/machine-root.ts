@@ -2,6 +2,7 @@ import { chmod, mkdir, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { prefixLength } from '../base/ipv4.js'
 import { sha256 } from '../base/sha256.js'
+import { discardError } from '../base/trace.js'
 import { ipv6Of } from '../features/dual-stack/model.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { guestFile } from '../package.js'
@@ -135,6 +136,7 @@ const mask = async (dir: string, names: readonly string[]): Promise<void> => {
 const symlinkOnce = async (target: string, path: string): Promise<void> => {
   await symlink(target, path).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'EEXIST') throw error
+    discardError(error)
   })
 }
 

@@ -1,11 +1,13 @@
 import { readdir, readlink, stat } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { discardError, fallBackTo } from '../base/trace.js'
 
 /** Inode number of the network namespace that is mounted at a path. Undefined if there is none. */
 export const namespaceAt = async (path: string): Promise<string | undefined> => {
   try {
     return `net:[${(await stat(path)).ino}]`
-  } catch {
+  } catch (error) {
+    discardError(error)
     return undefined
   }
 }
@@ -14,7 +16,7 @@ export const namespaceAt = async (path: string): Promise<string | undefined> => 
 export const processesIn = async (namespace: string): Promise<number[]> => {
   const pids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name))
   const found = await Promise.all(
-    pids.map(async (pid) => ((await readlink(`/proc/${pid}/ns/net`).catch(() => '')) === namespace ? Number(pid) : 0)),
+    pids.map(async (pid) => ((await readlink(`/proc/${pid}/ns/net`).catch(fallBackTo(''))) === namespace ? Number(pid) : 0)),
   )
   return found.filter((pid) => pid > 0 && pid !== process.pid)
 }
@@ -36,7 +38,8 @@ export const endProcessesIn = async (namespace: string): Promise<void> => {
 export const endProcess = (pid: number): void => {
   try {
     process.kill(pid, 'SIGKILL')
-  } catch {
+  } catch (error) {
     // The process has just ended.
+    discardError(error)
   }
 }

@@ -4,6 +4,7 @@ import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
 import { prefixLength, subnetsOverlap } from '../base/ipv4.js'
+import { fallBackTo } from '../base/trace.js'
 import { runProcess } from '../machine/process.js'
 import { problemError } from '../model/problem.js'
 import { runLocked } from './locked.js'
@@ -27,7 +28,7 @@ type Owned = 'absent' | 'half' | 'ours' | 'foreign'
 
 const ownership = async (paths: LabPaths): Promise<Owned> => {
   if (!existsSync(pathOf(paths))) return 'absent'
-  const mark = (await readFile(markOf(paths), 'utf8').catch(() => '')).trim()
+  const mark = (await readFile(markOf(paths), 'utf8').catch(fallBackTo(''))).trim()
   if (mark === paths.namespace) return 'half'
   return mark !== '' && mark === (await numbered(paths)) ? 'ours' : 'foreign'
 }

@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { replaceFile } from '../base/atomic-file.js'
+import { discardError } from '../base/trace.js'
 import { shellQuote } from '../machine/process.js'
 
 /** A process that quorate started. The start time (field 22 of /proc/PID/stat) distinguishes it from a later process with the same id. */
@@ -14,7 +15,8 @@ export const startTimeOf = async (pid: number): Promise<string | undefined> => {
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
     // A zombie has ended and only waits to be reaped.
     return fields[0] === 'Z' ? undefined : fields[19]
-  } catch {
+  } catch (error) {
+    discardError(error)
     return undefined
   }
 }
@@ -32,7 +34,8 @@ export const readOwned = async (path: string): Promise<OwnedProcess | undefined>
   try {
     const owned = JSON.parse(await readFile(path, 'utf8')) as OwnedProcess
     return (await isAlive(owned)) ? owned : undefined
-  } catch {
+  } catch (error) {
+    discardError(error)
     return undefined
   }
 }

@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
 import { reasonOf } from '../base/reason.js'
 import { sha256 } from '../base/sha256.js'
+import { fallBackTo } from '../base/trace.js'
 import { cacheRoot } from '../bundle/cache.js'
 import { contained } from '../bundle/contained.js'
 import { installClient } from '../image/install-client.js'
@@ -37,7 +38,7 @@ export const startRegistry = async (paths: LabPaths, stateRoot: string, gateway:
   const settings = sha256(JSON.stringify([packageVersion, server, env.QUORATE_CACHE, variables.sort()]))
   const [processPath, settingsPath] = [join(paths.dir, 'registry.json'), join(paths.dir, 'registry.settings')]
   const known = await readOwned(processPath)
-  if (known && (await readFile(settingsPath, 'utf8').catch(() => '')) === settings) return
+  if (known && (await readFile(settingsPath, 'utf8').catch(fallBackTo(''))) === settings) return
   if (known) endProcess(-known.pid)
   await rm(processPath, { force: true })
   await replaceFile(settingsPath, settings, { durable: false })

@@ -4,6 +4,7 @@ import { readFile, rm } from 'node:fs/promises'
 import { connect, createServer, type Server } from 'node:net'
 import type { Duplex } from 'node:stream'
 import { replaceFile } from '../base/atomic-file.js'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { problemError } from '../model/problem.js'
 import { packageProgram } from '../package.js'
@@ -21,7 +22,8 @@ export interface RelayState extends OwnedProcess {
 export const readRelay = async (paths: LabPaths): Promise<RelayState | undefined> => {
   try {
     return JSON.parse(await readFile(paths.relayState, 'utf8')) as RelayState
-  } catch {
+  } catch (error) {
+    discardError(error)
     return undefined
   }
 }
@@ -43,7 +45,10 @@ export const startRelay = async (paths: LabPaths, endpoints: readonly { address:
     await stopRelay(paths)
   }
   await rm(paths.relaySocket, { force: true })
-  const server = await listen(known?.port ?? 0).catch(() => listen(0))
+  const server = await listen(known?.port ?? 0).catch((error: unknown) => {
+    discardError(error)
+    return listen(0)
+  })
   const port = (server.address() as { port: number }).port
   // The listener must be in the computer's own network namespace, but the process in that of the lab. So the listener is opened here and
   // inherited.
@@ -61,7 +66,7 @@ export const startRelay = async (paths: LabPaths, endpoints: readonly { address:
   const child = spawn(program, argv, { detached: true, stdio: ['ignore', log, log, fd] })
   closeSync(log)
   const failed = new Promise<never>((_, reject) => child.once('error', reject))
-  failed.catch(() => undefined)
+  failed.catch(fallBackTo(undefined))
   child.unref()
   server.close()
   const pid = child.pid ?? (await failed)
@@ -108,7 +113,7 @@ const dialOnce = (paths: LabPaths, host: string, port: number, timeoutMs: number
     }
     const fail = (why: unknown): void => {
       settle()
-      socket.on('error', () => undefined)
+      socket.on('error', fallBackTo(undefined))
       socket.destroy()
       reject(why)
     }

@@ -2,6 +2,7 @@ import { lstatSync } from 'node:fs'
 import { readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { reasonOf } from '../base/reason.js'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { controlDirOf, endMasters } from '../machine/control-dir.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
@@ -59,9 +60,10 @@ const isThere = (dir: string): boolean => {
   try {
     return lstatSync(dir).isDirectory()
   } catch (error) {
+    discardError(error)
     return (error as NodeJS.ErrnoException).code === 'EACCES'
   }
 }
 
 export const machinesOfLab = async ({ dir }: { dir: string }): Promise<string[]> =>
-  (await readdir(join(dir, 'machines')).catch(() => [])).sort()
+  (await readdir(join(dir, 'machines')).catch(fallBackTo([]))).sort()

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { isLinux } from '../base/processor.js'
 import { sha256 } from '../base/sha256.js'
+import { fallBackTo } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 import { runProcess } from './process.js'
 
@@ -47,13 +48,13 @@ export const endMaster = async (socket: string): Promise<void> => {
   await runProcess(['ssh', '-F', 'none', '-O', 'exit', '-o', `ControlPath=${socket}`, 'any'], {
     allowFailure: true,
     timeoutMs: 2000,
-  }).catch(() => undefined)
+  }).catch(fallBackTo(undefined))
   await rm(socket, { force: true })
 }
 
 /** Closes all shared connections of a cluster and removes the folder. */
 export const endMasters = async (dir: string): Promise<void> => {
-  const names = await readdir(dir).catch(() => [])
+  const names = await readdir(dir).catch(fallBackTo([]))
   await Promise.all(names.map((name) => endMaster(join(dir, name))))
   await rm(dir, { recursive: true, force: true })
 }

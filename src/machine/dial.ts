@@ -1,6 +1,7 @@
 import { createConnection, type NetConnectOpts, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { reasonOf } from '../base/reason.js'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import type { Fleet } from './fleet.js'
 import type { SshMachine } from './ssh.js'
@@ -19,7 +20,7 @@ const open = (to: NetConnectOpts, host: string, port: number, { timeoutMs, signa
     }
     const fail = (why: unknown): void => {
       settle()
-      socket.on('error', () => undefined)
+      socket.on('error', fallBackTo(undefined))
       socket.destroy()
       reject(why)
     }
@@ -87,13 +88,10 @@ export const dialHosts = (machines: readonly SshMachine[], onSsh: () => void = (
       const timeoutMs = Math.max(1, options.timeoutMs - (performance.now() - startedMs))
       const socket = await Promise.any([direct, throughSsh(host, port, { ...options, timeoutMs })])
       way = (await Promise.race([answered, sleep(0, false)])) ? 'direct' : 'ssh'
-      if (way === 'ssh')
-        direct.then(
-          (late) => late.destroy(),
-          () => undefined,
-        )
+      if (way === 'ssh') direct.then((late) => late.destroy(), fallBackTo(undefined))
       return socket
-    } catch {
+    } catch (error) {
+      discardError(error)
       return await direct
     }
   }

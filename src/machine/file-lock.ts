@@ -1,6 +1,7 @@
 import { constants } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { pause } from '../base/clock.js'
+import { discardError } from '../base/trace.js'
 
 // Locks for macOS, which has no sockets with abstract names. Its open(2) can take a lock of flock(2), which ends with the process.
 // Node has no names for these flags of <sys/fcntl.h>.
@@ -11,6 +12,7 @@ const openLocked = (name: string, lock: number): Promise<FileHandle | undefined>
   open(`/tmp/${name}`, constants.O_RDONLY | constants.O_CREAT | constants.O_NOFOLLOW | constants.O_NONBLOCK | lock, 0o644).catch(
     (error: NodeJS.ErrnoException) => {
       if (error.code !== 'EAGAIN') throw error
+      discardError(error)
       return undefined
     },
   )

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { createFile } from '../base/atomic-file.js'
 import { isLinux } from '../base/processor.js'
 import { sha256 } from '../base/sha256.js'
+import { discardError } from '../base/trace.js'
 import { isFileLockHeld, tryFileLock } from './file-lock.js'
 
 export interface ProcessLock {
@@ -35,7 +36,10 @@ const isListening = (key: string): Promise<boolean> =>
       done(true)
     })
     // The queue of a stopped process fills up. That is another error.
-    socket.on('error', (error: NodeJS.ErrnoException) => done(error.code !== 'ECONNREFUSED'))
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      discardError(error)
+      done(error.code !== 'ECONNREFUSED')
+    })
   })
 
 const bootId = '/proc/sys/kernel/random/boot_id'

@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { constants } from 'node:os'
 import { basename } from 'node:path'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { type ProblemError, problemError } from '../model/problem.js'
 import type { CommandResult, RunOptions } from './machine.js'
 import { Kept, Lines } from './output.js'
@@ -69,7 +70,7 @@ export const runProcess = (argv: readonly [string, ...string[]], options: Proces
     const stderr = kept(child.stderr)
     if (options.onLine) forLines(child.stderr, options.onLine)
     // A command may end without reading its input. That is not an error here.
-    child.stdin.on('error', () => undefined)
+    child.stdin.on('error', fallBackTo(undefined))
     child.stdin.end(options.stdin ?? '')
 
     child.on('error', (error) => {
@@ -113,8 +114,9 @@ export const lastLine = (text: string): string => text.trim().split('\n').at(-1)
 const killGroup = (pid: number | undefined): void => {
   try {
     if (pid !== undefined) process.kill(-pid, 'SIGKILL')
-  } catch {
+  } catch (error) {
     // The process has already ended.
+    discardError(error)
   }
 }
 

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { rmdir } from 'node:fs/promises'
+import { fallBackTo } from '../base/trace.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { problemError } from '../model/problem.js'
 import { controlDirOf } from './control-dir.js'
@@ -63,7 +64,7 @@ export const sshFleet = (cluster: Cluster): Fleet => {
     close: async () => {
       await Promise.all(machines.map((m) => m.close()))
       // The folder stays while another quorate process has connections in it.
-      await rmdir(controlDir).catch(() => undefined)
+      await rmdir(controlDir).catch(fallBackTo(undefined))
     },
   }
 }

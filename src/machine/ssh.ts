@@ -5,7 +5,7 @@ import { rm } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pause } from '../base/clock.js'
 import { sha256 } from '../base/sha256.js'
-import { traceCommand } from '../base/trace.js'
+import { discardError, fallBackTo, traceCommand } from '../base/trace.js'
 import type { FileSpec } from '../model/managed-file.js'
 import { ProblemError, problemError } from '../model/problem.js'
 import { problemCodes } from '../model/problem-codes.js'
@@ -126,7 +126,7 @@ export class SshMachine implements Machine {
     const child = spawn(program, [...words, `${asRoot((await this.login()).user)}${line}`])
     traceChild(child, `ssh ${this.name} stream`)
     // The end of its output shows that the command has ended.
-    child.stdin.on('error', () => undefined)
+    child.stdin.on('error', fallBackTo(undefined))
     await once(child, 'spawn')
     return { child, output: after(child.stdout) }
   }
@@ -140,7 +140,10 @@ export class SshMachine implements Machine {
     const made = existsSync(this.#socket) ? this.#forwards.get(path) : undefined
     const making = made ?? this.#forward(path, `${host}:${port}`)
     this.#forwards.set(path, making)
-    making.catch(() => this.#forwards.delete(path))
+    making.catch((error: unknown) => {
+      discardError(error)
+      return this.#forwards.delete(path)
+    })
     await making
     return path
   }
@@ -258,7 +261,7 @@ export class SshMachine implements Machine {
   async #connection(): Promise<SharedConnection | undefined> {
     if (!existsSync(this.#socket)) return undefined
     ensureControlDir(this.#target.controlDir)
-    this.#shared ??= SharedConnection.open(this.#socket).catch(() => undefined)
+    this.#shared ??= SharedConnection.open(this.#socket).catch(fallBackTo(undefined))
     const asked = this.#shared
     const connection = await asked
     if (connection?.isOpen) return connection
@@ -275,6 +278,6 @@ export class SshMachine implements Machine {
     await traceCommand(
       () => `ssh ${this.name} kill`,
       () => shared.exec(killLine, { timeoutMs: 3000 }),
-    ).catch(() => undefined)
+    ).catch(fallBackTo(undefined))
   }
 }

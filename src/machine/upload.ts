@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process'
 import { createReadStream } from 'node:fs'
 import { stat } from 'node:fs/promises'
+import { fallBackTo } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 import { guestScript } from './guest-script.js'
 import { lastLine, pasteable } from './process.js'
@@ -52,7 +53,7 @@ export const uploadOver = async (
       options.onProgress?.(sent)
     })
     source.on('error', end)
-    child.stdin.on('error', () => undefined)
+    child.stdin.on('error', fallBackTo(undefined))
     child.stdin.write(stdin)
     source.pipe(child.stdin)
     child.stderr.on('data', (chunk: Buffer) => {

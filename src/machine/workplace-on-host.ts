@@ -6,6 +6,7 @@ import { basename, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { digestOfFile } from '../base/file-digest.js'
 import { memo } from '../base/memo.js'
+import { discardError } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 import { requireSpace } from './free-space.js'
 import { guestScript } from './guest-script.js'
@@ -54,7 +55,10 @@ const inFolderOn = async <T>(machine: SshMachine, work: (folder: string) => Prom
 
 /** Each connection gets a session. That needs no forwarding, which sshd may forbid. */
 const relayTo = async (machine: SshMachine, path: string, client: Socket): Promise<void> => {
-  client.on('error', () => client.destroy())
+  client.on('error', (error: unknown) => {
+    discardError(error)
+    client.destroy()
+  })
   const { child, output } = await machine.stream(guestScript('machine/relay.sh', { path }))
   child.stderr.resume()
   client.pipe(child.stdin)
@@ -94,7 +98,12 @@ export const onHost =
           // etcd needs a copy, and another one while it defragments.
           bring: (path) => send(path, `${folder}/${basename(path)}`, 3),
           socket: async (name) => {
-            const server = createServer((client) => relayTo(machine, `${folder}/${name}`, client).catch(() => client.destroy()))
+            const server = createServer((client) =>
+              relayTo(machine, `${folder}/${name}`, client).catch((error: unknown) => {
+                discardError(error)
+                client.destroy()
+              }),
+            )
             servers.push(server)
             await once(server.listen(join(sockets, name)), 'listening')
             return join(sockets, name)

@@ -1,4 +1,5 @@
 import { reasonOf } from '../base/reason.js'
+import { fallBackTo } from '../base/trace.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { ApiServerFacts, Observed } from '../model/observed.js'
 
@@ -20,7 +21,7 @@ const observeServer = async (
   const head = { machine, endpoint: client.endpoint }
   try {
     const ready = await client.readyz({ ...options, fresh })
-    const release = version && ready.ready ? await client.version(options).catch(() => undefined) : undefined
+    const release = version && ready.ready ? await client.version(options).catch(fallBackTo(undefined)) : undefined
     return {
       ...head,
       ready: ready.ready,

@@ -1,4 +1,5 @@
 import { mapFewAtOnce } from '../base/few-at-once.js'
+import { discardError } from '../base/trace.js'
 import type { CallOptions } from '../client/http.js'
 import { ApiError, type KubernetesClient, type KubernetesObject } from '../client/kubernetes.js'
 import { jsonOf } from '../client/kubernetes-error.js'
@@ -14,6 +15,7 @@ import { refusalOf } from './restrictions.js'
 const patiently = <Options extends CallOptions, T>(call: Options, request: (options: Options) => Promise<T>): Promise<T> =>
   request(call).catch((error: unknown) => {
     if (!(error instanceof TransportError && error.timedOut && call.deadlineMs)) throw error
+    discardError(error)
     return request({ ...call, deadlineMs: 2 * call.deadlineMs })
   })
 
@@ -34,6 +36,7 @@ export const blockedWrites = async (client: KubernetesClient, cluster: Cluster, 
       return refusal && refusal.status >= 500 ? [`${object.kind}: ${refusal.text}`] : []
     } catch (error) {
       if (!(error instanceof TransportError && error.timedOut && error.phase === 'first-byte')) throw error
+      discardError(error)
       return [`${object.kind}: not admitted within ${admissionMs / 1000} s`]
     }
   })
@@ -90,6 +93,7 @@ export const missingObjects = async (
       return []
     } catch (error) {
       if (!(error instanceof ApiError && error.status === 404)) throw error
+      discardError(error)
       return [nameOf(object)]
     }
   })

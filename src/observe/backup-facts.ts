@@ -1,3 +1,4 @@
+import { fallBackTo } from '../base/trace.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 import { backupConfigPath } from '../render/backup.js'
@@ -10,7 +11,7 @@ export const observeBackups = async (
 ): Promise<BackupFacts> => {
   const result = await machine
     .sh(guestScript('observe/last-backup.sh', { config: backupConfigPath }), { timeoutMs: deadlineMs, ...(signal ? { signal } : {}) })
-    .catch(() => undefined)
+    .catch(fallBackTo(undefined))
   const value = (key: string): string | undefined => new RegExp(`^${key} (.*)$`, 'm').exec(result?.stdout ?? '')?.[1]
   const [since, newest, proven, outcome] = ['since', 'newest', 'proven', 'outcome'].map(value)
   return {

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../base/trace.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 import type { EtcdDiskFacts } from './live.js'
@@ -16,7 +17,7 @@ export const observeEtcdDisk = async (
   limited = '/run/quorate-disk-limited',
 ): Promise<EtcdDiskFacts[]> => {
   const options = { timeoutMs: deadlineMs, ...(signal ? { signal } : {}) }
-  const result = await machine.sh(guestScript('observe/slow-writes.sh', { logs, limited }), options).catch(() => undefined)
+  const result = await machine.sh(guestScript('observe/slow-writes.sh', { logs, limited }), options).catch(fallBackTo(undefined))
   if (!result) return []
   const took = result.stdout
     .split('\n')

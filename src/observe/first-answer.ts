@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 
@@ -11,7 +12,8 @@ const laterReadyMs = 1000
 const isReady = async (client: KubernetesClient, deadlineMs: number, signal: AbortSignal): Promise<boolean> => {
   try {
     return (await client.readyz({ deadlineMs, connectMs: deadlineMs, signal })).ready
-  } catch {
+  } catch (error) {
+    discardError(error)
     return false
   }
 }
@@ -102,7 +104,7 @@ export class FirstAnswer {
       if (!(await client.readyz({ deadlineMs: askMs, signal: stop })).ready) throw new Error('not ready')
       return client
     }
-    const once = (): Promise<KubernetesClient | undefined> => this.ask(readyz, signal, 0).catch(() => undefined)
-    return until({ everyMs: 200, withinMs, signal }, once, () => undefined).catch(() => undefined)
+    const once = (): Promise<KubernetesClient | undefined> => this.ask(readyz, signal, 0).catch(fallBackTo(undefined))
+    return until({ everyMs: 200, withinMs, signal }, once, () => undefined).catch(fallBackTo(undefined))
   }
 }

@@ -1,5 +1,6 @@
 import { processorName } from '../base/processor.js'
 import { reasonOf } from '../base/reason.js'
+import { discardError } from '../base/trace.js'
 import type { Machine } from '../machine/machine.js'
 import { type Cluster, entryAddresses } from '../model/cluster.js'
 import type { MachineFacts } from '../model/observed.js'
@@ -36,7 +37,8 @@ export const addressesOf = (json: string, family: 'inet' | 'inet6' = 'inet'): Re
   let links: IpLink[]
   try {
     links = JSON.parse(json) as IpLink[]
-  } catch {
+  } catch (error) {
+    discardError(error)
     return {}
   }
   const seen: Record<string, string[]> = {}

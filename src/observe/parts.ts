@@ -3,6 +3,7 @@ import type { PeerCertificate } from 'node:tls'
 import { alternativeNames } from '../base/alternative-names.js'
 import { pemBlocks } from '../base/pem.js'
 import { reasonOf } from '../base/reason.js'
+import { fallBackTo } from '../base/trace.js'
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import { unreadyAddons } from '../features/addons/observe.js'
@@ -152,7 +153,7 @@ const excuse = async (
   field: 'probeRefusal' | 'testPolicy' | 'dnsPolicy',
   question: (client: KubernetesClient, call: CallOptions) => Promise<string | undefined>,
 ): Promise<Sight> => {
-  const answer = await askAny(ctx, question).catch(() => undefined)
+  const answer = await askAny(ctx, question).catch(fallBackTo(undefined))
   return answer ? { [field]: answer } : {}
 }
 
@@ -281,7 +282,9 @@ export const parts: Readonly<Record<Part, (ctx: PartContext) => Promise<Sight>>>
   }),
   certificates: async (ctx) => ({ certificates: await servedCertificates(ctx) }),
   'certificate-files': async (ctx) => {
-    const read = nodes(withLogins(ctx.cluster)).map(({ name }) => certificateFactsOf(ctx.fleet.machine(name), callOf(ctx)).catch(() => []))
+    const read = nodes(withLogins(ctx.cluster)).map(({ name }) =>
+      certificateFactsOf(ctx.fleet.machine(name), callOf(ctx)).catch(fallBackTo([])),
+    )
     return { certificateFiles: (await Promise.all(read)).flat() }
   },
   backups: async (ctx) => ({

@@ -1,5 +1,6 @@
 import { parse } from 'yaml'
 import { reasonOf } from '../base/reason.js'
+import { discardError } from '../base/trace.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 import { type Cluster, hasEtcdPod, type MachineSpec } from '../model/cluster.js'
@@ -86,7 +87,8 @@ const decoded = (base64: string): string => Buffer.from(base64, 'base64').toStri
 const yamlOf = <T>(base64: string): T | undefined => {
   try {
     return parse(decoded(base64), { uniqueKeys: false, logLevel: 'error' }) ?? undefined
-  } catch {
+  } catch (error) {
+    discardError(error)
     return undefined
   }
 }

@@ -1,4 +1,5 @@
 import { reasonOf } from '../base/reason.js'
+import { fallBackTo } from '../base/trace.js'
 import type { CallOptions } from '../client/http.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import type { Dial } from '../client/transport.js'
@@ -58,7 +59,7 @@ export const askWeb = async (client: KubernetesClient, dial: Dial, options: Call
   if (!address) return { ok: false, detail: 'no address of the pool was handed out yet' }
   const list = await client
     .list(`/apis/metallb.io/v1beta1/namespaces/${metallbNamespace}/servicel2statuses`, options)
-    .catch(() => ({ items: [] as unknown[] }))
+    .catch(fallBackTo({ items: [] as unknown[] }))
   const announcer = announcerOf(list.items)
   const head = { address, ...(announcer ? { announcer } : {}) }
   try {

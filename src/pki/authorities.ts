@@ -3,6 +3,7 @@ import { access, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pemBlocks } from '../base/pem.js'
 import { sha256 } from '../base/sha256.js'
+import { fallBackTo } from '../base/trace.js'
 import { readEncryption, sharedText } from '../features/encryption/render.js'
 import type { Cluster } from '../model/cluster.js'
 import { problemError } from '../model/problem.js'
@@ -67,15 +68,11 @@ export const makeAuthorities = async (dir: string, nowMs: number): Promise<void>
   await createDirectory(folder(dir), files)
 }
 
-export const authoritiesExist = async (dir: string): Promise<boolean> =>
-  access(folder(dir)).then(
-    () => true,
-    () => false,
-  )
+export const authoritiesExist = async (dir: string): Promise<boolean> => access(folder(dir)).then(() => true, fallBackTo(false))
 
 /** Certificates of the cluster's authority, that of the signing one first. Undefined if it does not exist yet. */
 export const readCertificate = (dir: string): Promise<string | undefined> =>
-  readFile(authorityPath(dir, 'ca.crt'), 'utf8').catch(() => undefined)
+  readFile(authorityPath(dir, 'ca.crt'), 'utf8').catch(fallBackTo(undefined))
 
 /** Stores the authorities of a cluster that was created from another computer, atomically. Returns false if there are some already. */
 export const adoptAuthorities = (dir: string, files: Record<string, string>): Promise<boolean> => createDirectory(folder(dir), files)
@@ -96,7 +93,7 @@ export const authorityFileNames = [...authorityNames.flatMap((name) => [`${name}
 /** Exists only after a replacement of the cluster's authority. Not a .crt file, because kubeadm would renew it. */
 export const crossSignedName = 'ca-cross-signed.pem'
 
-const readOptional = (path: string): Promise<string> => readFile(path, 'utf8').catch(() => '')
+const readOptional = (path: string): Promise<string> => readFile(path, 'utf8').catch(fallBackTo(''))
 
 /** All of them by name, for another operator or a backup. */
 export const exportAuthorities = async (dir: string): Promise<Record<string, string>> => {

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { sectionIn } from '../base/ini.js'
+import { discardError } from '../base/trace.js'
 import { serverIn } from '../client/s3-access.js'
 import type { Cluster } from '../model/cluster.js'
 import type { ManagedFile } from '../model/managed-file.js'
@@ -37,7 +38,8 @@ export const backupServerFiles = async ({ backup }: Cluster): Promise<ManagedFil
       fileOf(`# ${endpoint}\n${lines.join('')}`),
       ...(authority === undefined ? [] : [{ path: authorityPath, content: authority, mode: 0o644 }]),
     ]
-  } catch {
+  } catch (error) {
+    discardError(error)
     return []
   }
 }

@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { fallBackTo } from '../base/trace.js'
 import { type Authorities, authorityNames } from './authorities.js'
 import { leavesFolder, splitPair } from './leaves.js'
 
@@ -21,12 +22,12 @@ const expiryOf = (name: string, cert: string, nowMs: number): Expiry => {
 /** All stored certificates, earliest expiry first. Omits unreadable leaves, because the next run issues them again. */
 export const listExpiry = async (dir: string, authorities: Authorities, nowMs: number): Promise<Expiry[]> => {
   const folder = leavesFolder(dir)
-  const files = await readdir(folder, { recursive: true }).catch(() => [])
+  const files = await readdir(folder, { recursive: true }).catch(fallBackTo([]))
   const leaves = await Promise.all(
     files
       .filter((file) => file.endsWith('.pem'))
       .map(async (file) => {
-        const pair = splitPair(await readFile(join(folder, file), 'utf8').catch(() => ''))
+        const pair = splitPair(await readFile(join(folder, file), 'utf8').catch(fallBackTo('')))
         return pair ? [expiryOf(file.slice(0, -'.pem'.length), pair.cert, nowMs)] : []
       }),
   )

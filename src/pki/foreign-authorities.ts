@@ -1,5 +1,6 @@
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto'
 import { pemBlocks } from '../base/pem.js'
+import { discardError } from '../base/trace.js'
 import { type AuthorityName, crossSignedName } from './authorities.js'
 import { limitsOf } from './issue.js'
 import { sameKey } from './same-key.js'
@@ -25,7 +26,8 @@ const faultOf = async (certificate: string, keys: readonly string[], isAuthority
     if (!signatureOf(createPrivateKey(key))) return 'its key is none of RSA, P-256, P-384, P-521 and Ed25519'
     if (isAuthority && (await limitsOf(certificate)).names) return 'it may sign only some names (name constraints)'
     return undefined
-  } catch {
+  } catch (error) {
+    discardError(error)
     return 'it or its key is not valid PEM'
   }
 }

@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { alternativeNames } from '../base/alternative-names.js'
 import { pemBlocks } from '../base/pem.js'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { lifetimes } from '../config/lifetimes.js'
 import type { Authorities } from './authorities.js'
 import { backdateMs, issueLeaf, type KeyPair } from './issue.js'
@@ -57,7 +58,8 @@ const isCurrent = (pair: KeyPair, subject: Subject, authority: KeyPair, nowMs: n
       certificate.verify(issuer.publicKey) &&
       certificate.checkPrivateKey(createPrivateKey(pair.key))
     )
-  } catch {
+  } catch (error) {
+    discardError(error)
     return false
   }
 }
@@ -97,10 +99,7 @@ export const openLeaves = (dir: string, authorities: Authorities, nowMs: () => n
     // Requests for the same id run in sequence. Two at once would issue two certificates, and only the later one would be stored.
     get: (id, subject) => {
       const mine = (last.get(id) ?? Promise.resolve()).then(() => leaves.get(id, subject))
-      last.set(
-        id,
-        mine.catch(() => undefined),
-      )
+      last.set(id, mine.catch(fallBackTo(undefined)))
       return mine
     },
   }
@@ -119,12 +118,12 @@ const remembering = (leaves: Leaves): Leaves => {
 
 const keptLeaves = (dir: string, authorities: Authorities, nowMs: () => number, mode: Mode): Leaves => ({
   get: async (id, subject) => {
-    const renewedMs = await readFile(renewedFile(dir), 'utf8').then(Date.parse, () => 0)
+    const renewedMs = await readFile(renewedFile(dir), 'utf8').then(Date.parse, fallBackTo(0))
     // A time in the future is from a wrong clock. With it, no certificate would ever be new enough.
     const since = renewedMs > nowMs() ? 0 : renewedMs
     const path = join(leavesFolder(dir), `${id}.pem`)
     const authority = authorities.certificates[subject.authority]
-    const read = async (): Promise<string | undefined> => readFile(path, 'utf8').catch(() => undefined)
+    const read = async (): Promise<string | undefined> => readFile(path, 'utf8').catch(fallBackTo(undefined))
     const kept = await read()
     const pair = kept === undefined ? undefined : splitPair(kept)
     // For a reader, a valid certificate is sufficient, even if the next change issues one that lasts longer.

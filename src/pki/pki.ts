@@ -1,4 +1,5 @@
 import { X509Certificate } from 'node:crypto'
+import { discardError } from '../base/trace.js'
 import { sharedKeyFiles } from '../features/encryption/pki.js'
 import { hostedSecrets } from '../features/hosted/pki.js'
 import type { HostedSecrets } from '../features/hosted/render/names.js'
@@ -103,7 +104,7 @@ export const findPki = async (dir: string, options: PkiOptions & { renewsInMemor
   const pki = pkiOf(dir, authorities, openLeaves(dir, authorities, now, options.renewsInMemory ? 'renew-in-memory' : 'read'), now, true)
   const ifIssued = <T>(asked: Promise<T>): Promise<T | undefined> =>
     asked.catch((error: unknown) => {
-      if (error instanceof NotIssued) return undefined
+      if (error instanceof NotIssued) return discardError(error)
       throw error
     })
   return {

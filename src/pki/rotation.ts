@@ -3,6 +3,7 @@ import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { z } from 'zod'
 import { pemBlocks } from '../base/pem.js'
+import { fallBackTo } from '../base/trace.js'
 import { parseRecord } from '../config/record.js'
 import { type AuthorityName, authorityNames, authorityPath, commonNames, crossSignedName } from './authorities.js'
 import { crossSign, type KeyPair, makeAuthority, makeSigningKey } from './issue.js'
@@ -30,7 +31,7 @@ export type Rotation = Readonly<Partial<Record<RotationName, readonly string[]>>
 
 const rotationRecord: z.ZodType<Rotation> = z.partialRecord(z.enum([...authorityNames, 'sa']), z.array(z.string()))
 const recordPath = (dir: string): string => join(dir, 'rotation.json')
-const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(() => '')
+const read = (path: string): Promise<string> => readFile(path, 'utf8').catch(fallBackTo(''))
 const certificatePath = (dir: string, name: RotationName): string => authorityPath(dir, name === 'sa' ? 'sa.pub' : `${name}.crt`)
 const certificatesOf = async (dir: string, name: RotationName): Promise<string[]> =>
   pemBlocks(await readFile(certificatePath(dir, name), 'utf8'))

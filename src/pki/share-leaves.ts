@@ -1,5 +1,6 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { fallBackTo } from '../base/trace.js'
 import { leavesFolder } from './leaves.js'
 import { replaceFile } from './store.js'
 
@@ -12,7 +13,7 @@ const isShared = (name: string): boolean => name.endsWith(ending) && !name.start
  * anything.
  */
 export const exportLeaves = async (dir: string): Promise<string> => {
-  const names = (await readdir(leavesFolder(dir), { recursive: true }).catch(() => [])).filter(isShared).sort()
+  const names = (await readdir(leavesFolder(dir), { recursive: true }).catch(fallBackTo([]))).filter(isShared).sort()
   const leaves = await Promise.all(
     names.map(async (name) => [name.slice(0, -ending.length), await readFile(join(leavesFolder(dir), name), 'utf8')]),
   )

@@ -2,6 +2,7 @@ import { mkdir, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { besideOf, createFile as create, replaceFile as replace, syncPath } from '../base/atomic-file.js'
 import { reasonOf } from '../base/reason.js'
+import { fallBackTo } from '../base/trace.js'
 import { problemError } from '../model/problem.js'
 
 /** Private files on this computer: directories 0700, files 0600, written atomically. Throws keys-not-written if writing fails. */
@@ -41,6 +42,6 @@ export const createDirectory = async (path: string, files: Record<string, string
     if (code === 'ENOTEMPTY' || code === 'EEXIST') return false
     throw cause instanceof Error && cause.name === 'ProblemError' ? cause : refused(path, cause)
   } finally {
-    await rm(scratch, { recursive: true, force: true }).catch(() => undefined)
+    await rm(scratch, { recursive: true, force: true }).catch(fallBackTo(undefined))
   }
 }

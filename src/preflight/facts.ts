@@ -1,4 +1,5 @@
 import { processorName } from '../base/processor.js'
+import { discardError } from '../base/trace.js'
 import { parseSpaces, type Space } from '../machine/free-space.js'
 import { addressesOf } from '../observe/machine-facts.js'
 
@@ -76,7 +77,8 @@ const mtuOf = (json: string): Record<string, number> => {
   try {
     const links = JSON.parse(json) as { ifname?: string; mtu?: number }[]
     return Object.fromEntries(links.flatMap(({ ifname, mtu }) => (ifname && mtu ? [[ifname, mtu]] : [])))
-  } catch {
+  } catch (error) {
+    discardError(error)
     return {}
   }
 }

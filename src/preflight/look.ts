@@ -1,3 +1,4 @@
+import { fallBackTo } from '../base/trace.js'
 import { ipv6Of } from '../features/dual-stack/model.js'
 import { proxyModules } from '../features/proxy-mode/model.js'
 import type { Fleet } from '../machine/fleet.js'
@@ -85,7 +86,7 @@ const listen = (machine: Machine, ports: readonly Connection['port'][], signal: 
     onReady = done
   })
   const onLine = (line: string): void => (line === 'listening' ? onReady() : undefined)
-  const ended = machine.sh(program('listen', ports), { timeoutMs: answerMs, signal, onLine }).catch(() => undefined)
+  const ended = machine.sh(program('listen', ports), { timeoutMs: answerMs, signal, onLine }).catch(fallBackTo(undefined))
   return { ready: Promise.race([listens, ended]), ended }
 }
 

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../base/trace.js'
 import type { Fleet } from '../machine/fleet.js'
 import { guestScript } from '../machine/guest-script.js'
 import { runProcess } from '../machine/process.js'
@@ -24,10 +25,7 @@ export const inspectQueues = async (
     return kernel ? [problem('kernel-without-queue', { kernel, of: 'this computer' })] : []
   }
   const ask = async (machine: string): Promise<Problem[]> => {
-    const kernel = await fleet
-      .machine(machine)
-      .sh(script, { timeoutMs })
-      .then(kernelWithoutQueue, () => undefined)
+    const kernel = await fleet.machine(machine).sh(script, { timeoutMs }).then(kernelWithoutQueue, fallBackTo(undefined))
     return kernel ? [problem('kernel-without-queue', { kernel, of: machine }, { machine })] : []
   }
   return (await Promise.all(asked.map(({ name }) => ask(name)))).flat()

@@ -1,6 +1,7 @@
 import { hostname } from 'node:os'
 import { isRunning } from '../base/is-running.js'
 import { reasonOf } from '../base/reason.js'
+import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
 import { problemError } from '../model/problem.js'
@@ -23,7 +24,7 @@ const isLeft = (usedBy: string | undefined): boolean => {
 export const removeLeftNamespaces = async (client: KubernetesClient): Promise<string[]> => {
   const { items } = await client.list('/api/v1/namespaces', { labelSelector: label })
   const left = items.flatMap(({ metadata: { name, labels } }) => (name !== undefined && isLeft(labels?.[userLabel]) ? [name] : []))
-  const removed = await Promise.all(left.map((name) => client.delete(pathOf(name)).catch(() => false)))
+  const removed = await Promise.all(left.map((name) => client.delete(pathOf(name)).catch(fallBackTo(false))))
   return left.filter((_, i) => removed[i])
 }
 
@@ -49,18 +50,12 @@ export const makeNamespace = async (
       throw problemError('api-unreachable', { cluster: cluster.name, seconds: withinMs / 1000, reason: reasonOf(last) }, { cause: last })
     },
   )
-  return () =>
-    connections.anyServer
-      .ask((client) => client.delete(pathOf(name)))
-      .then(
-        () => true,
-        () => false,
-      )
+  return () => connections.anyServer.ask((client) => client.delete(pathOf(name))).then(() => true, fallBackTo(false))
 }
 
 /** Whether the namespace is gone within this time. Its controller begins to delete the objects only after five seconds. */
 export const awaitRemoval = ({ connections }: MeasuredCluster, name: string, withinMs: number, signal: AbortSignal): Promise<boolean> => {
   const isGone = async (): Promise<true | undefined> =>
     (await connections.anyServer.ask(async (client) => (await client.find(pathOf(name))) === undefined)) || undefined
-  return until<boolean>({ everyMs: 500, withinMs, signal, passing: () => true }, isGone, () => false).catch(() => false)
+  return until<boolean>({ everyMs: 500, withinMs, signal, passing: () => true }, isGone, () => false).catch(fallBackTo(false))
 }

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { pipeline } from 'node:stream'
+import { discardError, fallBackTo } from '../base/trace.js'
 import type { Fleet } from '../machine/fleet.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import { withLogins } from '../model/condition.js'
@@ -37,10 +38,13 @@ export const startRelay = (cluster: Cluster, dialFrom: NonNullable<Fleet['dialFr
       const own = withLogins(cluster).machines.find(({ address, roles }) => address === host && roles.length > 0)?.name
       const server = createServer({ noDelay: true }, (client) => {
         open.set(client, own === undefined)
-        client.on('error', () => undefined).once('close', () => open.delete(client))
+        client.on('error', fallBackTo(undefined)).once('close', () => open.delete(client))
         dialFrom(own ?? gateway, host, port, { timeoutMs: dialMs }).then(
           (there) => (client.destroyed ? there.destroy() : pipeline(client, there, client, () => undefined)),
-          () => client.destroy(),
+          (error: unknown) => {
+            discardError(error)
+            client.destroy()
+          },
         )
       })
       servers.push(server)

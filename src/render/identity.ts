@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { pemBlocks } from '../base/pem.js'
 import { sha256 } from '../base/sha256.js'
+import { discardError } from '../base/trace.js'
 import type { ManagedFile } from '../model/managed-file.js'
 
 /** File on every machine with the identity of its cluster. */
@@ -26,7 +27,8 @@ export const nameOfFirst = (digest: string): string => `nih:sha-256;${digest}`
 const firstOf = (block: string): string | undefined => {
   try {
     return /nih:sha-256;([0-9a-f]{64})/.exec(new X509Certificate(block).subjectAltName ?? '')?.[1]
-  } catch {
+  } catch (error) {
+    discardError(error)
     return undefined
   }
 }

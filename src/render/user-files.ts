@@ -2,6 +2,7 @@ import { mkdir, readFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
 import { reasonOf } from '../base/reason.js'
+import { discardError, fallBackTo } from '../base/trace.js'
 import { pathText } from '../config/finding.js'
 import { type UserFile, userFilesOf } from '../config/flag-files.js'
 import { problemError } from '../model/problem.js'
@@ -17,9 +18,12 @@ export const keepSecretFile = async (keysDir: string, name: string, content: str
 }
 
 const readSecretFile = async ({ name, path, field }: UserFile, { dir, readOnly }: KeyStore): Promise<string | undefined> => {
-  const kept = await readFile(copyPath(dir, name), 'utf8').catch(() => undefined)
+  const kept = await readFile(copyPath(dir, name), 'utf8').catch(fallBackTo(undefined))
   const content = await readFile(path, 'utf8').catch((cause: unknown) => {
-    if (kept !== undefined || readOnly) return kept
+    if (kept !== undefined || readOnly) {
+      discardError(cause)
+      return kept
+    }
     throw problemError('secret-missing', { field: pathText(field), source: path, reason: reasonOf(cause) }, { cause })
   })
   if (!readOnly && content !== undefined && content !== kept) await keepSecretFile(dir, name, content)

@@ -1,4 +1,5 @@
 import { hostname, userInfo } from 'node:os'
+import { discardError } from '../base/trace.js'
 import { type ProblemError, problemError } from '../model/problem.js'
 
 /** The process that holds the lock of a cluster, for messages. */
@@ -23,7 +24,8 @@ export const parseOwner = (text: string): LockOwner | undefined => {
   try {
     const owner = JSON.parse(text) as Partial<LockOwner>
     return owner.pid && owner.user && owner.host && owner.verb && owner.since ? (owner as LockOwner) : undefined
-  } catch {
+  } catch (error) {
+    discardError(error)
     return undefined
   }
 }

@@ -1,6 +1,7 @@
 import { mkdir, readFile, unlink } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
+import { fallBackTo } from '../base/trace.js'
 import { tryProcessLock } from '../machine/process-lock.js'
 import { type LockOwner, lockedBy, parseOwner, thisProcess } from './lock-owner.js'
 
@@ -16,7 +17,7 @@ export interface Lock {
 export const takeLock = async (path: string, verb: string, now: () => Date): Promise<Lock> => {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 })
   const held = await tryProcessLock(resolve(path))
-  if (!held) throw lockedBy(await readFile(path, 'utf8').then(parseOwner, () => undefined), now())
+  if (!held) throw lockedBy(await readFile(path, 'utf8').then(parseOwner, fallBackTo(undefined)), now())
   const owner = thisProcess(verb, now())
   await replaceFile(path, JSON.stringify(owner), { durable: false }).catch(async (error: unknown) => {
     await held.release()
@@ -25,7 +26,7 @@ export const takeLock = async (path: string, verb: string, now: () => Date): Pro
   return {
     owner,
     release: async () => {
-      await unlink(path).catch(() => undefined)
+      await unlink(path).catch(fallBackTo(undefined))
       await held.release()
     },
   }

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../base/trace.js'
 import { guestScript } from '../machine/guest-script.js'
 import type { Machine } from '../machine/machine.js'
 import { balancers } from '../model/cluster.js'
@@ -58,7 +59,7 @@ const configure = async (ctx: StepContext, name: string): Promise<void> => {
 /** Those of the machines that respond. */
 export const responding = async (ctx: StepContext, names: readonly string[]): Promise<Balancer[]> => {
   const found = names.map(async (name): Promise<Balancer[]> => {
-    const facts = await ctx.facts(name).catch(() => undefined)
+    const facts = await ctx.facts(name).catch(fallBackTo(undefined))
     if (!facts?.reachable) return []
     const isOutdated = async (): Promise<boolean> =>
       lacksRecords(facts, await managersFiles(ctx, name)) ||

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { isReady } from '../client/kubernetes-object.js'
 import { type ApiAccess, askApiServer } from '../drain/access.js'
@@ -29,7 +30,7 @@ export const reasonsAgainstFence = async (ctx: Context, machine: string, power?:
   await readNode(ctx, machine)
   if (power && !(await power.isRunning(machine))) return []
   // A host that refuses the login runs, too.
-  const answers = power ? false : respondsEventually(ctx.fleet.machine(machine), answerMs, ctx.clock).catch(() => true)
+  const answers = power ? false : respondsEventually(ctx.fleet.machine(machine), answerMs, ctx.clock).catch(fallBackTo(true))
   const [reports, responds] = await Promise.all([renewsLease(ctx, machine), answers])
   const sign = reports ? 'its kubelet reports to the API' : responds ? 'it answers over SSH' : undefined
   return sign ? [problem('fenced-machine-runs', { sign }, { machine })] : []

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import { type ApiAccess, askApiServer, type NodeClient } from '../drain/access.js'
 import { type Assessment, assess, assessDrain, cordonReasons, type Departure } from '../drain/assess.js'
@@ -69,7 +70,7 @@ export const leaveWork = (leaving: Leaving): Record<string, StepWork> => {
     const successor = cluster.machines.find((one) => one.name === machineOfHost(name))
     // A lab has one machine of each name.
     if (!successor || fleet.isLab) return false
-    return (await facts(successor.name).catch(() => undefined))?.units['kubelet.service'] === 'active'
+    return (await facts(successor.name).catch(fallBackTo(undefined)))?.units['kubelet.service'] === 'active'
   }
   /** Undefined if the node belongs to another host with the same name. */
   const findNode = async (ctx: StepContext, name: string): Promise<Node | undefined> => {

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../base/trace.js'
 import { readLoaded } from '../image/loaded.js'
 import { compareNode, type NodeAccess, reconcileNode } from '../image/on-node.js'
 import type { Fleet } from '../machine/fleet.js'
@@ -28,7 +29,7 @@ export const loadedImagesWork = (folder: string): StepWork => ({
   observe: async (ctx, machine) => {
     const difference = await readLoaded(folder)
       .then((loaded) => compareNode(nodeAccess(ctx, machine), loaded))
-      .catch(() => undefined)
+      .catch(fallBackTo(undefined))
     if (!difference) return { state: 'todo', reason: 'its images are not known yet' }
     const reasons = [
       ...difference.missing.map(({ name }) => `${name} is missing`),

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../base/trace.js'
 import { unlessAborted } from '../base/unless-aborted.js'
 import { type Patience, until } from '../base/until.js'
 import { isReady } from '../client/kubernetes-object.js'
@@ -105,7 +106,7 @@ const hasServiceRules = async ({ fleet }: StepContext, machine: string): Promise
 
 /** False if the cluster serves its Services in another way. Other nodes count, because an interrupted reboot has removed the machine's rules. */
 const anyHasServiceRules = async (ctx: StepContext): Promise<boolean> => {
-  for (const { name } of nodes(ctx.cluster)) if (await hasServiceRules(ctx, name).catch(() => false)) return true
+  for (const { name } of nodes(ctx.cluster)) if (await hasServiceRules(ctx, name).catch(fallBackTo(false))) return true
   return false
 }
 
@@ -153,7 +154,7 @@ export const rebootWork = ({ before, powerOn }: Reboots): StepWork => {
     const answer = await ctx.fleet
       .machine(machine)
       .sh(script, { timeoutMs: stopServingMs, allowFailure: true })
-      .catch(() => undefined)
+      .catch(fallBackTo(undefined))
     if (answer?.exit !== refusedExit) return answer?.exit === 0
     if (isNode(ctx, machine)) await takePodsAgain(ctx, machine)
     throw problemError('reboot-refused', { reason: answer.stderr.trim().slice(-300) }, { machine })
@@ -173,7 +174,7 @@ export const rebootWork = ({ before, powerOn }: Reboots): StepWork => {
       } catch (error) {
         // The machine keeps running, so it accepts pods again. This must work even after the signal has aborted.
         const { signal: _, ...anyway } = ctx
-        if (isNode(ctx, machine)) await takePodsAgain(anyway, machine).catch(() => undefined)
+        if (isNode(ctx, machine)) await takePodsAgain(anyway, machine).catch(fallBackTo(undefined))
         throw error
       }
       report(1, 'reboots')

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import type { KubernetesObject } from '../client/kubernetes-object.js'
 import { askApiServer } from '../drain/access.js'
@@ -29,10 +30,10 @@ export const renewsLease = async (ctx: StepContext, node: string): Promise<boole
 /** Whether clients reach the API at a virtual IP that no machine of the cluster has. */
 const hasVirtualIpElsewhere = async (ctx: StepContext): Promise<boolean> => {
   const names = [...balancers(ctx.cluster).map((one) => one.name), ...ctx.formerBalancers]
-  const facts = await Promise.all(names.map((name) => ctx.facts(name).catch(() => undefined)))
+  const facts = await Promise.all(names.map((name) => ctx.facts(name).catch(fallBackTo(undefined))))
   // A machine that does not respond may have it.
   if (facts.some((one) => one === undefined || holdsEntry(ctx.cluster, one))) return false
-  return (await ctx.endpoint?.readyz({ deadlineMs: 3000, fresh: true }).catch(() => undefined)) !== undefined
+  return (await ctx.endpoint?.readyz({ deadlineMs: 3000, fresh: true }).catch(fallBackTo(undefined))) !== undefined
 }
 
 /**

@@ -1,4 +1,5 @@
 import { reasonOf } from '../base/reason.js'
+import { fallBackTo } from '../base/trace.js'
 import { TransportError } from '../client/transport.js'
 import { quorumOf } from '../model/cluster.js'
 import { ProblemError, problem } from '../model/problem.js'
@@ -63,7 +64,7 @@ const examineUserEtcd = async (ctx: Pick<StepContext, 'etcd' | 'signal' | 'usesS
     })
   if (!first || failed.length === 0) return { state: 'done' }
   // A member reports its last leader until the next election. Only a quorum can answer this request.
-  const agreed = await Promise.any(seen.map(({ client }) => client.memberList(options))).catch(() => undefined)
+  const agreed = await Promise.any(seen.map(({ client }) => client.memberList(options))).catch(fallBackTo(undefined))
   if (!agreed) return withoutQuorum(first.machine, 'it does not reach the other members', first.members.length)
   const silent = failed.map(({ machine, error }) => `${machine} (${reasonOf(error)})`)
   return { state: 'todo', reason: `no answer from ${silent.join(', ')}` }

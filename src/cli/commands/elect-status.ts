@@ -46,6 +46,9 @@ export const electStatus = defineCommand({
             const asked = place.etcd ?? endpoint
             throw problemError('lock-store-unreachable', { endpoint: asked, lock: place.name, reason: reasonOf(cause) }, { cause })
           }
+
+          const { discardError } = await import('../../base/trace.js')
+          discardError(cause)
         }
       }
     } finally {

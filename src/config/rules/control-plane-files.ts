@@ -1,6 +1,7 @@
 import { basename } from 'node:path'
 import { LineCounter, parseAllDocuments } from 'yaml'
 import { z } from 'zod'
+import { discardError } from '../../base/trace.js'
 import { type Cluster, controlPlanes, hasEtcdPod } from '../../model/cluster.js'
 import { type FieldPath, type Finding, pathText, wrong } from '../finding.js'
 import { encryptionFlag, type UserFile, userFilesOf } from '../flag-files.js'
@@ -85,7 +86,8 @@ const faultIn = (path: string, schema: z.ZodType): { line: number; column: numbe
     let content: unknown
     try {
       content = doc.toJS()
-    } catch {
+    } catch (error) {
+      discardError(error)
       return { line: 1, column: 1, reason: 'it has an alias without an anchor' }
     }
     // A line `---` can end the file.

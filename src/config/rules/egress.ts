@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import { parseAddress, parseCidr } from '../../base/ipv4.js'
 import { pemBlocks } from '../../base/pem.js'
+import { discardError } from '../../base/trace.js'
 import { anyRegistry, type Registry } from '../../model/settings/egress.js'
 import { type FieldPath, type Finding, pathText, wrong } from '../finding.js'
 import { parsePortRange } from '../port-range.js'
@@ -33,7 +34,8 @@ const authorityFault = (text: string): string | undefined => {
     return pemBlocks(text, 'CERTIFICATE').map((one) => new X509Certificate(one)).length > 0
       ? undefined
       : 'the file has no certificate in PEM format'
-  } catch {
+  } catch (error) {
+    discardError(error)
     return 'a certificate in the file is damaged'
   }
 }

@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import { posix } from 'node:path'
+import { discardError } from '../../base/trace.js'
 import { known } from '../formats/setting.js'
 import { isAddress, isLoopback, urlOf } from '../formats/url.js'
 import type { Program, Reader, Rule, Site, SourceFile } from '../program.js'
@@ -31,7 +32,8 @@ const endpointsOn = (site: Site, { host }: SourceFile): string[] => {
 const certificateOf = (body: string | undefined): X509Certificate | undefined => {
   try {
     return new X509Certificate(Buffer.from(body ?? '', 'base64'))
-  } catch {
+  } catch (error) {
+    discardError(error)
     return undefined
   }
 }

@@ -2,6 +2,7 @@
 
 import { isIP } from 'node:net'
 import { parse } from 'yaml'
+import { discardError } from '../../base/trace.js'
 import { hostAndPort } from '../../client/kubeconfig.js'
 import { hasAddress, programOf, type Survey, type SurveyedHost, type SurveyedObject, type SurveyedProgram } from '../../model/survey.js'
 import type { Outage } from '../finding.js'
@@ -13,7 +14,8 @@ export type Known = Pick<Survey, 'hosts' | 'api' | 'etcd' | 'endpoint'>
 export const yamlIn = (text: string | undefined): any => {
   try {
     return parse(text ?? '', { logLevel: 'error', uniqueKeys: false }) ?? undefined
-  } catch {
+  } catch (error) {
+    discardError(error)
     return undefined
   }
 }

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { fallBackTo } from '../../base/trace.js'
 import type { Lab } from '../../lab/lab.js'
 import { powerOn } from '../../lab/power-on.js'
 import { bootIdOf } from '../../machine/boot-id.js'
@@ -110,12 +111,12 @@ export const fromOutside = (options: FromOutsideOptions): OnMachine => {
         await Promise.all(
           names.map((name) => fleet.machine(name).sh('systemctl reboot --no-block', { timeoutMs: 5000, ...(signal ? { signal } : {}) })),
         )
-        background = startAgain().catch(() => undefined)
+        background = startAgain().catch(fallBackTo(undefined))
       } else await powerCut()
     },
     awaitEffect: async (deadlineMs) => {
       const seen = await onAll(deadlineMs, effectOn, signal)
-      if (kind === 'power-cycle') background = withRecordLock(path, coldStart).catch(() => undefined)
+      if (kind === 'power-cycle') background = withRecordLock(path, coldStart).catch(fallBackTo(undefined))
       return seen
     },
     undo: async () => {

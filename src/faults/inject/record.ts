@@ -1,6 +1,7 @@
 import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { replaceFile } from '../../base/atomic-file.js'
+import { discardError, fallBackTo } from '../../base/trace.js'
 import type { LabPaths } from '../../lab/paths.js'
 import type { Cluster } from '../../model/cluster.js'
 
@@ -39,14 +40,15 @@ export const readRecord = async (path: string): Promise<FaultRecord | undefined>
   try {
     const record = JSON.parse(await readFile(path, 'utf8')) as FaultRecord
     return record.v === 1 ? record : undefined
-  } catch {
+  } catch (error) {
+    discardError(error)
     return undefined
   }
 }
 
 /** Records of all open faults of a lab. */
 export const listRecords = async (paths: LabPaths): Promise<string[]> => {
-  const names = await readdir(recordsDir(paths)).catch(() => [])
+  const names = await readdir(recordsDir(paths)).catch(fallBackTo([]))
   return names
     .filter((name) => name.endsWith('.json'))
     .sort()

@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { stringify } from 'yaml'
 import { z } from 'zod'
+import { discardError } from '../../base/trace.js'
 import { parseRecord } from '../../config/record.js'
 import { problemError } from '../../model/problem.js'
 import { type PartFile, partPath } from '../../render/part.js'
@@ -43,8 +44,9 @@ export const sharedKeysPath = `/etc/kubernetes/${encryptionName}`
 export const parseEncryption = (text: string, file: string, machine?: string): Encryption => {
   try {
     JSON.parse(text)
-  } catch {
+  } catch (error) {
     // The message of the parser would quote the text.
+    discardError(error)
     throw problemError('saved-record-damaged', { file, reason: 'it is not valid JSON' }, machine === undefined ? {} : { machine })
   }
   return parseRecord(schema, text, file, machine)
@@ -58,7 +60,7 @@ export const sharedText = ({ serial, forms, next, keys }: Encryption = unencrypt
 export const readEncryption = async (dir: string): Promise<Encryption | undefined> => {
   const path = join(dir, encryptionName)
   const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return undefined
+    if (error.code === 'ENOENT') return discardError(error)
     throw error
   })
   return text === undefined ? undefined : parseEncryption(text, path)

@@ -1,4 +1,5 @@
 import { pause } from '../../base/clock.js'
+import { fallBackTo } from '../../base/trace.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { FirstAnswer } from '../../observe/first-answer.js'
 import { observeHosted, podsOf } from './observe.js'
@@ -20,7 +21,7 @@ export const followHostedPods = (cluster: Cluster, host: FirstAnswer, signal: Ab
   let servers: string[] = []
   const follow = async (): Promise<void> => {
     while (!signal.aborted) {
-      const facts = await observeHosted(cluster, host, { deadlineMs: everyMs, signal }).catch(() => undefined)
+      const facts = await observeHosted(cluster, host, { deadlineMs: everyMs, signal }).catch(fallBackTo(undefined))
       for (const { name, node } of facts?.pods ?? []) if (node !== undefined) nodes.set(name, node)
       if (facts)
         servers = podsOf(facts, 'kube-apiserver').flatMap(({ node, phase }) => (phase === 'Running' && node !== undefined ? [node] : []))

@@ -3,6 +3,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
 import { dirname, join } from 'node:path'
 import { pipeline } from 'node:stream'
+import { discardError, fallBackTo } from '../../base/trace.js'
 import { dialEndpoint } from '../../observe/connections.js'
 import type { Target } from './place.js'
 
@@ -17,10 +18,13 @@ export const withApiRelay = async <T>(
 ): Promise<T> => {
   const dial = dialEndpoint(cluster, (host, port, options) => fleet.dial(host, port, options))
   const server = createServer((client) => {
-    client.on('error', () => undefined)
+    client.on('error', fallBackTo(undefined))
     dial(cluster.endpoint.address, cluster.endpoint.port, { timeoutMs: 10_000 }).then(
       (there) => pipeline(client, there, client, () => undefined),
-      () => client.destroy(),
+      (error: unknown) => {
+        discardError(error)
+        client.destroy()
+      },
     )
   })
   const folder = await mkdtemp(join(dirname(kubeconfig), 'relay-'))

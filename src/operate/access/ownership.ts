@@ -1,3 +1,4 @@
+import { fallBackTo } from '../../base/trace.js'
 import type { Fleet } from '../../machine/fleet.js'
 import { guestScript } from '../../machine/guest-script.js'
 import type { Machine } from '../../machine/machine.js'
@@ -48,7 +49,7 @@ export const ownerOf = async (machine: Machine): Promise<Owner> => ownerIn(await
 
 /** Undefined if the machine does not respond. Throws if it responds and its record cannot be read. */
 export const ownerIfReached = async (machine: Machine): Promise<Owner | undefined> => {
-  const answer = await askOwner(machine).catch(() => undefined)
+  const answer = await askOwner(machine).catch(fallBackTo(undefined))
   return answer === undefined ? undefined : ownerIn(answer, machine.name)
 }
 

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
+import { fallBackTo } from '../../base/trace.js'
 import { hostLabOf, listLabs } from '../../lab/lab.js'
 import { labPaths } from '../../lab/paths.js'
 import { problemError } from '../../model/problem.js'
@@ -16,7 +17,7 @@ const labRuns = async (cluster: string): Promise<boolean> =>
 const others = async (): Promise<string[]> => {
   const labs = (await listLabs(stateRoot())).filter((name) => existsSync(stateOf(name, 'lab').cluster))
   const running = await Promise.all(labs.map(labRuns))
-  const onHosts = (await readdir(join(stateRoot(), 'clusters')).catch(() => [])).filter(
+  const onHosts = (await readdir(join(stateRoot(), 'clusters')).catch(fallBackTo([]))).filter(
     (name) => existsSync(stateOf(name, 'hosts').cluster) || isObserved(stateOf(name, 'hosts')),
   )
   return [...new Set([...labs.filter((_, i) => running[i]), ...onHosts.sort()])]

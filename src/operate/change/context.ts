@@ -1,3 +1,4 @@
+import { fallBackTo } from '../../base/trace.js'
 import type { Emit } from '../../model/event.js'
 import type { Excused } from '../../model/excused.js'
 import type { HostLock } from '../../run/host-lock.js'
@@ -71,9 +72,6 @@ export const withBaseline = async <Result, Options extends VerbOptions>(
     return await work({ target, options: { ...options, excused }, baseline, session: async () => ({ ...(await open()), excused }) })
   } finally {
     // The caller of `open` has got its error.
-    await opening?.then(
-      (session) => session.close(),
-      () => undefined,
-    )
+    await opening?.then((session) => session.close(), fallBackTo(undefined))
   }
 }

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../../base/trace.js'
 import { plannedOutage } from '../../config/outage/planned.js'
 import type { Cluster } from '../../model/cluster.js'
 import type { Batch, Plan, PlannedStep } from '../../model/plan.js'
@@ -56,7 +57,7 @@ const runningNodes = async ({ ctx }: Session, slots: readonly Slot[], machines: 
   const needed = slots.flatMap((slot) => slot.needsIfRunning ?? [])
   const asked = machines.filter((name) => slots.some(({ phase, machine }) => machine === name && needed.includes(phase)))
   // The steps of a machine report it if it does not respond.
-  const facts = await Promise.all(asked.map((name) => ctx.facts(name).catch(() => undefined)))
+  const facts = await Promise.all(asked.map((name) => ctx.facts(name).catch(fallBackTo(undefined))))
   return asked.filter((_, i) => facts[i]?.units['kubelet.service'] === 'active')
 }
 
@@ -75,7 +76,7 @@ const prepare = async (session: Session, tree: Tree): Promise<Prepared> => {
   const interrupting = await Promise.all(
     steps.map(async (step) => {
       if (!rolling.has(step.id) || stopped.has(step.machine ?? '')) return []
-      const seen = await step.observe().catch(() => undefined)
+      const seen = await step.observe().catch(fallBackTo(undefined))
       if (seen) return seen.state === 'todo' && seen.interrupts?.length ? [{ step, parts: seen.interrupts }] : []
       // The operator has confirmed that a machine with lost data does not serve. Its change repairs the cluster.
       if (!ctx.dataLost?.has(step.machine ?? '')) unseen.add(step.machine ?? '')

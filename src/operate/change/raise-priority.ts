@@ -1,4 +1,5 @@
 import { constants, setPriority } from 'node:os'
+import { discardError } from '../../base/trace.js'
 
 /**
  * Raises the priority of this process. Lab machines share the processors with the process that observes them. Without a higher priority, it
@@ -8,7 +9,8 @@ import { constants, setPriority } from 'node:os'
 export const raisePriority = (): void => {
   try {
     setPriority(constants.priority.PRIORITY_HIGH)
-  } catch {
+  } catch (error) {
     // This requires root. Without it, observations may be late.
+    discardError(error)
   }
 }

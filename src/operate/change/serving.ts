@@ -1,4 +1,5 @@
 import type { Clock } from '../../base/clock.js'
+import { fallBackTo } from '../../base/trace.js'
 import { until } from '../../base/until.js'
 import { confirmCluster } from '../../check/run-checks.js'
 import { parseVersion } from '../../config/versions.js'
@@ -98,15 +99,15 @@ export const servingOf = async (session: Session, interrupted: ReadonlySet<strin
   await Promise.all(
     balancers(cluster).map(async ({ name }) => {
       if (!interrupted.has(name)) return
-      const seen = await ctx.facts(name).catch(() => undefined)
+      const seen = await ctx.facts(name).catch(fallBackTo(undefined))
       if (seen && holdsEntry(cluster, seen)) leads.add(name)
     }),
   )
-  const seen = await Promise.all([...interrupted].map((name) => ctx.facts(name).catch(() => undefined)))
+  const seen = await Promise.all([...interrupted].map((name) => ctx.facts(name).catch(fallBackTo(undefined))))
   const notReady = await connections?.anyServer
     .ask((client) => client.list('/api/v1/nodes', call))
     .then(({ items }) => items.map(nodeFactsOf).flatMap((one) => (one.ready ? [] : [one.name])))
-    .catch((): string[] => [])
+    .catch(fallBackTo<string[]>([]))
   const idle = new Set([...interrupted].filter((name, i) => !seen[i]?.reachable || notReady?.includes(name)))
   const kubelets = new Map([...interrupted].map((name, i) => [name, seen[i]?.versions.kubelet ?? '']))
   const isRepaired = (one: MachineSpec): boolean =>

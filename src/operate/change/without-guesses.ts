@@ -1,3 +1,4 @@
+import { fallBackTo } from '../../base/trace.js'
 import { sameMachine } from '../../model/cluster.js'
 import type { PlannedStep } from '../../model/plan.js'
 import type { Session } from '../access/session.js'
@@ -12,14 +13,7 @@ const reason = 'not known until the machine responds'
 export const withoutGuesses = async ({ cluster, state, ctx }: Session, steps: readonly PlannedStep[]): Promise<PlannedStep[]> => {
   const running = (await runningFile(state))?.machines ?? []
   const known = cluster.machines.filter((one) => running.some((other) => sameMachine(one, other)))
-  const reached = await Promise.all(
-    known.map(({ name }) =>
-      ctx.facts(name).then(
-        (facts) => facts.reachable,
-        () => false,
-      ),
-    ),
-  )
+  const reached = await Promise.all(known.map(({ name }) => ctx.facts(name).then((facts) => facts.reachable, fallBackTo(false))))
   const silent = new Set(known.flatMap(({ name }, i) => (reached[i] ? [] : [name])))
   const isGuess = ({ id, stage, machine, state }: PlannedStep): boolean =>
     silent.has(machine ?? '') && state !== 'done' && stage !== 'lab' && !id.startsWith('machines/reach/')

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { cpus, release, totalmem } from 'node:os'
 import { suspendedMs } from '../../base/clock.js'
+import { fallBackTo } from '../../base/trace.js'
 import { checkCluster, checkWhenCalm } from '../../check/run-checks.js'
 import { waitForClaims } from '../../check/wait.js'
 import type { DrillEnvironment } from '../../drill/environment.js'
@@ -32,7 +33,7 @@ const claimsEveryMs = 1000
 const removalMs = 60_000
 
 const computerFacts = async (lab: boolean): Promise<ComputerFacts> => {
-  const system = await readFile('/etc/os-release', 'utf8').catch(() => '')
+  const system = await readFile('/etc/os-release', 'utf8').catch(fallBackTo(''))
   return {
     lab,
     cpus: cpus().length,
@@ -75,7 +76,7 @@ export const drillEnvironment = async (session: Session, scope: DrillScope, prob
     timing: session.ctx.timing,
     computer: await computerFacts(lab !== undefined),
     kernels,
-    ...(lab ? {} : { hostsNow: async () => ({ ...tools, dns: await dnsNodes(connections.anyServer).catch(() => []) }) }),
+    ...(lab ? {} : { hostsNow: async () => ({ ...tools, dns: await dnsNodes(connections.anyServer).catch(fallBackTo([])) }) }),
     suspendedMs,
     mayHold: hasVirtualIp(cluster) ? balancers(cluster).map((m) => m.name) : [],
     predict: (spec) => predictFault(spec, cluster),

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../../base/trace.js'
 import { confirmCluster } from '../../check/run-checks.js'
 import type { HostsNow } from '../../faults/on-hosts.js'
 import { dnsNodes } from '../../probes/samplers/roles.js'
@@ -20,7 +21,7 @@ export const surveyForDrill = async (target: Target, options: VerbOptions): Prom
   const now = await withSession(targetOf(target.cluster, 'hosts'), options, async (session) => {
     await logIn(session, session.ctx.signal)
     const results = await confirmCluster({ ...(await observing(session)), only: presenceClaims })
-    const dns = session.connections ? await dnsNodes(session.connections.anyServer).catch(() => []) : []
+    const dns = session.connections ? await dnsNodes(session.connections.anyServer).catch(fallBackTo([])) : []
     return { failing: results.filter(({ verdict }) => verdict !== 'True'), dns }
   })
   // The failures are not part of the plan: one may be over when the drill starts, and the drill must not do more than it has shown.

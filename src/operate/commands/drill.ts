@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, readFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { reasonOf } from '../../base/reason.js'
+import { fallBackTo } from '../../base/trace.js'
 import { type DrillResult, runDrill } from '../../drill/drill.js'
 import { requireConfirmation } from '../../drill/guard.js'
 import { type JudgedRun, judgeRun } from '../../drill/judge-run.js'
@@ -53,7 +54,7 @@ export interface Drilled extends DrillResult {
 /** Reads the report of an earlier run, or creates it from the records. Throws no-recorded-run to record-version-unsupported. */
 const earlier = async (directory: string, now: number): Promise<{ report: DrillReport; name: string }> => {
   const file = join(directory, 'report.json')
-  const text = await readFile(file, 'utf8').catch(() => undefined)
+  const text = await readFile(file, 'utf8').catch(fallBackTo(undefined))
   const report = text === undefined ? (await judgeRun(directory, { now })).report : parseReport(text, file)
   return { report, name: `run of ${report.startedAt.slice(0, 16).replace('T', ' ')}` }
 }
@@ -122,7 +123,7 @@ const drillScope = (own: Target): DrillScope => {
 /** Two runs in one directory would be evaluated as one. */
 const requireEmpty = async (directory: string): Promise<void> => {
   await mkdir(directory, { recursive: true, mode: 0o700 })
-  const found = await readFile(join(directory, 'run.json'), 'utf8').catch(() => undefined)
+  const found = await readFile(join(directory, 'run.json'), 'utf8').catch(fallBackTo(undefined))
   if (found !== undefined) throw problemError('run-directory-in-use', { directory })
 }
 
@@ -147,7 +148,7 @@ const removeNamespaces = async ({ cluster, state }: Target, options: VerbOptions
   const names = await withSession(targetOf(cluster, state.place), options, async ({ connections }) => {
     const client = await connections?.anyServer.ready(10_000, { signal })
     return client ? removeLeftNamespaces(client) : []
-  }).catch((): string[] => [])
+  }).catch(fallBackTo<string[]>([]))
   for (const name of names)
     emit({ type: 'note', level: 'info', text: `removed the Kubernetes namespace ${name} of an interrupted command` })
 }

@@ -1,5 +1,6 @@
 import { readFile, realpath, stat } from 'node:fs/promises'
 import { fillFile } from '../../base/atomic-file.js'
+import { fallBackTo } from '../../base/trace.js'
 import { loadLocated } from '../../config/load.js'
 import type { Cluster } from '../../model/cluster.js'
 import { type Problem, ProblemError, problemError } from '../../model/problem.js'
@@ -51,7 +52,7 @@ export const editClusterFile = async (
     await fillFile(path, async (written) => {
       await written.writeFile(text)
       // With sudo, the file still belongs to its user. Without it, the owner may not be changed.
-      await written.chown(uid, gid).catch(() => undefined)
+      await written.chown(uid, gid).catch(fallBackTo(undefined))
       await written.chmod(mode & 0o777)
     })
     isSaved = true

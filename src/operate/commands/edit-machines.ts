@@ -1,4 +1,5 @@
 import { formatAddress, parseAddress, prefixLength } from '../../base/ipv4.js'
+import { fallBackTo } from '../../base/trace.js'
 import { addMachines, type MachineRow, moveMachine, removeMachines } from '../../config/edit-machines.js'
 import { freeIpv6Address } from '../../features/dual-stack/model.js'
 import { withoutMachineKeep } from '../../features/takeover/config.js'
@@ -167,7 +168,7 @@ export const prepareMove = async (file: string, name: string, addresses: string)
 /** A host that does not answer may have it. The change then reports why it cannot be reached. */
 const lacksFile = async ({ fleet }: Target, machine: string, path: string): Promise<boolean> => {
   const asking = fleet.machine(machine).exec(['test', '-e', path], { timeoutMs: 30_000, allowFailure: true })
-  return (await asking.catch(() => undefined))?.exit === 1
+  return (await asking.catch(fallBackTo(undefined)))?.exit === 1
 }
 
 /**

@@ -1,4 +1,5 @@
 import { resolve } from 'node:path'
+import { fallBackTo } from '../../base/trace.js'
 import type { EtcdStatus } from '../../client/etcd.js'
 import type { EtcdAccess } from '../../etcd/access.js'
 import { type AlarmState, examineAlarms } from '../../etcd/alarms.js'
@@ -84,7 +85,7 @@ export const etcdStatus = (file: string | undefined, options: VerbOptions): Prom
     const list = await agreedMembers(access)
     if (!list)
       return Promise.all(
-        access.etcd.map(async ({ machine, client }) => rowOf(machine, 'no leader', await client.status(call).catch(() => undefined))),
+        access.etcd.map(async ({ machine, client }) => rowOf(machine, 'no leader', await client.status(call).catch(fallBackTo(undefined)))),
       )
     return Promise.all(
       list.members.map(async (member) => {

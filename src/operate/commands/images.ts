@@ -1,3 +1,4 @@
+import { fallBackTo } from '../../base/trace.js'
 import { imageCache, pruneImageCache } from '../../image/cache.js'
 import { type LoadedImage, readLoaded } from '../../image/loaded.js'
 import { compareNode } from '../../image/on-node.js'
@@ -30,7 +31,9 @@ export const listImages = async (file: string | undefined, { emit }: VerbOptions
   const built = loaded.images.length > 0 ? await builtTarget(target) : undefined
   const ask = async ({ cluster, lab, fleet }: Target, machine: string): Promise<string[] | undefined> => {
     if (lab && !(await lab.isRunning(machine))) return undefined
-    return (await compareNode(nodeAccess({ cluster, fleet }, machine), loaded).catch(() => undefined))?.missing.map(({ name }) => name)
+    return (await compareNode(nodeAccess({ cluster, fleet }, machine), loaded).catch(fallBackTo(undefined)))?.missing.map(
+      ({ name }) => name,
+    )
   }
   const seen = built ? await Promise.all(nodes(built.cluster).map(async ({ name }) => ({ name, lacks: await ask(built, name) }))) : []
   await built?.fleet.close()

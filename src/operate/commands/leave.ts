@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
+import { discardError } from '../../base/trace.js'
 import { guestsOf, removeHosted } from '../../features/hosted/operate/remove.js'
 import { pick } from '../../machine/ssh-fleet.js'
 import type { Cluster } from '../../model/cluster.js'
@@ -107,6 +108,7 @@ const treeOf = ({ cluster, fleet, state }: Target, authorities: readonly string[
         const machine = fleet.machine(name)
         const owner = await ownerOf(machine).catch((error: unknown) => {
           if (!gone.includes(name)) throw error
+          discardError(error)
         })
         if (!owner) return { state: 'done' }
         if (owner.authority && !authorities.includes(owner.authority))

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { groupBy } from '../../base/group-by.js'
+import { fallBackTo } from '../../base/trace.js'
 import { readPins } from '../../bundle/pins.js'
 import { isSupported, knownVersions } from '../../config/versions.js'
 import { isLeaving, type Pod, podName } from '../../drain/pods.js'
@@ -163,12 +164,7 @@ const withoutSystemImages = async (found: readonly NamedImage[], emit: Emit): Pr
 const platformsOf = async ({ cluster, lab, state }: Target): Promise<string[]> => {
   if (lab) return [ownPlatform()]
   const { fleet } = targetOf(cluster, state.place)
-  const asked = nodes(cluster).map(({ name }) =>
-    askProcessor(fleet.machine(name)).then(
-      (one) => [`linux/${one}`],
-      () => [],
-    ),
-  )
+  const asked = nodes(cluster).map(({ name }) => askProcessor(fleet.machine(name)).then((one) => [`linux/${one}`], fallBackTo([])))
   const platforms = (await Promise.all(asked).finally(() => fleet.close())).flat()
   return platforms.length > 0 ? [...new Set(platforms)].sort() : [ownPlatform()]
 }

@@ -1,4 +1,5 @@
 import { stat } from 'node:fs/promises'
+import { fallBackTo } from '../../base/trace.js'
 import { labPaths } from '../../lab/paths.js'
 import type { Machine } from '../../machine/machine.js'
 import type { MachineSpec } from '../../model/cluster.js'
@@ -25,16 +26,16 @@ type State = Pick<MachineRow, 'status' | 'ageMs'>
 
 const inLab = async (target: Target, name: string): Promise<State> => {
   const paths = labPaths(stateRoot(), target.cluster.name).machine(name)
-  const made = await stat(paths.dir).catch(() => undefined)
+  const made = await stat(paths.dir).catch(fallBackTo(undefined))
   if (!made) return { status: 'absent' }
   if (!(await target.lab?.isRunning(name))) return { status: 'stopped' }
   // This file is written when the machine starts.
-  const started = await stat(paths.pid).catch(() => undefined)
+  const started = await stat(paths.pid).catch(fallBackTo(undefined))
   return { status: 'running', ...(started ? { ageMs: Date.now() - started.mtimeMs } : {}) }
 }
 
 const onHost = async (machine: Machine): Promise<State> => {
-  const result = await machine.exec(['cat', '/proc/uptime'], { timeoutMs: 10_000 }).catch(() => undefined)
+  const result = await machine.exec(['cat', '/proc/uptime'], { timeoutMs: 10_000 }).catch(fallBackTo(undefined))
   return result ? { status: 'running', ageMs: Number(result.stdout.split(' ')[0]) * 1000 } : { status: 'unreachable' }
 }
 

@@ -3,6 +3,7 @@ import { readdir, rm, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { replaceFile } from '../../base/atomic-file.js'
 import { pemBlocks } from '../../base/pem.js'
+import { fallBackTo } from '../../base/trace.js'
 import { compareVersions } from '../../config/version-change.js'
 import { adminKubeconfig, readApiLogin, readEtcdLogin } from '../../discover/credentials.js'
 import type { CommonLogin } from '../../discover/logins.js'
@@ -81,9 +82,9 @@ const isSameCluster = (...both: [Credentials, Credentials]): boolean => {
 }
 
 export const observedHere = async (): Promise<ObservedRecord[]> => {
-  const names = await readdir(join(stateRoot(), 'clusters')).catch(() => [])
+  const names = await readdir(join(stateRoot(), 'clusters')).catch(fallBackTo([]))
   // A record that cannot be read is replaced by the next survey with its name.
-  const records = await Promise.all(names.map((name) => readObserved(stateOf(name, 'hosts')).catch(() => undefined)))
+  const records = await Promise.all(names.map((name) => readObserved(stateOf(name, 'hosts')).catch(fallBackTo(undefined))))
   return records.flatMap((one) => one ?? [])
 }
 
@@ -190,7 +191,7 @@ export const forget = async (name: string, options: ChangeOptions): Promise<{ fo
     for (const path of [state.kubeconfig, state.served]) await rm(path, { force: true })
     await forgetObserved(state)
     // The key for its backups, for example, stays.
-    await rmdir(state.dir).catch(() => undefined)
+    await rmdir(state.dir).catch(fallBackTo(undefined))
     return { forgotten: name }
   }
   return changing('adopt', [{ cluster: { name }, state }], options, remove, () => ({ changed: 0 }))

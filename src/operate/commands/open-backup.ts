@@ -7,6 +7,7 @@ import { recognise } from '../../backup/raw-snapshot.js'
 import { shrinkSnapshot } from '../../backup/shrink.js'
 import { type Unpacked, unpack } from '../../backup/unpack.js'
 import { besideOf, removeAbandoned } from '../../base/atomic-file.js'
+import { fallBackTo } from '../../base/trace.js'
 import { versionOfProgram } from '../../bundle/pins.js'
 import { etcdMinorOf, etcdPartOf, minorNumberOf } from '../../config/etcd-versions.js'
 import { fullShare } from '../../etcd/reclaim.js'
@@ -173,4 +174,4 @@ const presentData = (target: Target, options: VerbOptions): Promise<OpenBackup['
     })
     const answers = (await Promise.allSettled(asked)).flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []))
     return answers.sort((a, b) => b.revision - a.revision)[0]
-  }).catch(() => undefined)
+  }).catch(fallBackTo(undefined))

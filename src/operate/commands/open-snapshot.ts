@@ -4,6 +4,7 @@ import { appliedName, authoritiesDir, snapshotName } from '../../backup/manifest
 import { copyRawSnapshot, examineSnapshot } from '../../backup/raw-snapshot.js'
 import type { LocalSnapshot } from '../../backup/scratch-etcd.js'
 import type { Unpacked } from '../../backup/unpack.js'
+import { discardError } from '../../base/trace.js'
 import { knownKeys } from '../../features/encryption/pki.js'
 import { encryptionName, plain, readEncryption, sharedText, unencrypted } from '../../features/encryption/render.js'
 import type { WithWorkplace } from '../../machine/workplace.js'
@@ -85,7 +86,10 @@ export const unpackSnapshot = async (
   const writtenAt = (): Promise<string> =>
     stat(file.from).then(
       ({ mtime }) => mtime.toISOString(),
-      () => new Date(0).toISOString(),
+      (error: unknown) => {
+        discardError(error)
+        return new Date(0).toISOString()
+      },
     )
   return {
     manifest: {

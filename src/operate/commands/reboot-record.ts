@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { z } from 'zod'
 import { replaceFile } from '../../base/atomic-file.js'
+import { fallBackTo } from '../../base/trace.js'
 import { parseRecord, record } from '../../config/record.js'
 import type { Lab } from '../../lab/lab.js'
 import { bootIdOf } from '../../machine/boot-id.js'
@@ -24,7 +25,7 @@ const recordOf = ({ dir }: StateDir): string => join(dir, 'reboots.json')
 const continuedMs = 2 * 3600_000
 
 export const readReboots = async (state: StateDir): Promise<RequestedReboots> => {
-  const text = await readFile(recordOf(state), 'utf8').catch(() => '{}')
+  const text = await readFile(recordOf(state), 'utf8').catch(fallBackTo('{}'))
   const all = Object.entries(parseRecord(schema, text, recordOf(state)))
   return Object.fromEntries(all.filter(([, { at }]) => Date.now() - Date.parse(at) < continuedMs))
 }

@@ -1,4 +1,5 @@
 import { reasonOf } from '../../base/reason.js'
+import { discardError, fallBackTo } from '../../base/trace.js'
 import { retry } from '../../etcd/access.js'
 import { type DamagedCopy, type DataCopy, isUsable, parseCopy, rankCopies } from '../../etcd/copies.js'
 import { agreedMembers, agreedWithin } from '../../etcd/members.js'
@@ -122,7 +123,7 @@ const wordsOf = (copy: DataCopy | DamagedCopy | undefined | 'silent'): string =>
 /** Undefined if the machine does not respond. A machine that refuses the login may have the newest data, and may still run etcd. */
 export const dataSize = async (machine: Machine): Promise<number | undefined> => {
   const result = await machine.sh(recoverScript('data_size'), { timeoutMs: 30_000 }).catch((error: unknown) => {
-    if (isSilence(error)) return undefined
+    if (isSilence(error)) return discardError(error)
     throw error
   })
   return result && Number(result.stdout)
@@ -203,7 +204,7 @@ export const beginWork = (state: StateDir): StepWork => ({
   observe: async () => ({ state: 'todo', reason: 'etcd has no quorum' }),
   run: async (ctx, machine) => {
     // A machine may have been started while the user was asked. What it has acknowledged since then must not be lost.
-    const asked = ctx.etcd.map(({ client }) => client.status({ deadlineMs: 2000 }).catch(() => undefined))
+    const asked = ctx.etcd.map(({ client }) => client.status({ deadlineMs: 2000 }).catch(fallBackTo(undefined)))
     if ((await Promise.all(asked)).some((one) => one && one.leaderId !== '0'))
       throw problemError('etcd-has-quorum', { cluster: ctx.cluster.name })
     // From now on, the data of this member counts. An unfinished restore would begin a second cluster.
@@ -212,7 +213,7 @@ export const beginWork = (state: StateDir): StepWork => ({
     const timeoutMs = timeFor((await dataSize(target)) ?? 0)
     await target.sh(recoverScript('begin_again'), { timeoutMs })
     const { client } = await retry(ctx, machine, 'starting the new etcd cluster', () => agreedMembers(ctx), timeoutMs)
-    const status = await client.status().catch(() => undefined)
+    const status = await client.status().catch(fallBackTo(undefined))
     const share = status ? status.dbSizeBytes / status.dbQuotaBytes : 0
     if (share < fullShare) return
     const text = `the etcd database uses ${Math.round(100 * share)} % of its quota. If etcd rejects writes, run quorate etcd defrag`

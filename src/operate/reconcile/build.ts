@@ -1,4 +1,5 @@
 import { replaceFile } from '../../base/atomic-file.js'
+import { fallBackTo } from '../../base/trace.js'
 import { confirmCluster } from '../../check/run-checks.js'
 import { missingMembers } from '../../config/fixed-fields.js'
 import { expectAddons, noteAddons, reportAddons } from '../../features/addons/operate/scope.js'
@@ -97,7 +98,7 @@ export const buildCluster = async (
   await onAccepted?.()
   // Certificates are created while the machines boot, because the processor is idle then.
   for (const { name } of settled ? [] : withoutMachines(session.cluster, session.excused?.workers ?? []).machines)
-    session.ctx.desired(name).catch(() => undefined)
+    session.ctx.desired(name).catch(fallBackTo(undefined))
   const recorded = { ...session, kubernetesDigest, ...(goal ? { goal } : {}) }
   if (addons === 'none') await expectAddons(session)
   await recordIntended(recorded)

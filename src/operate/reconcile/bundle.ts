@@ -1,4 +1,5 @@
 import { isLinux } from '../../base/processor.js'
+import { discardError } from '../../base/trace.js'
 import { isForLabs } from '../../bundle/bundle.js'
 import { type Bundle, type BundleOptions, ensureBundle } from '../../bundle/ensure.js'
 import { labRootfs } from '../../bundle/lab-rootfs.js'
@@ -39,7 +40,8 @@ const isInstalledFor = async ({ kubernetesVersion }: Cluster): Promise<boolean> 
     const { stdout } = await runProcess(['kubectl', 'version', '--client', '-o', 'json'], { timeoutMs: 10_000 })
     const { clientVersion } = JSON.parse(stdout) as { clientVersion: { gitVersion: string } }
     return Math.abs(parseVersion(clientVersion.gitVersion).minor - parseVersion(kubernetesVersion).minor) <= 1
-  } catch {
+  } catch (error) {
+    discardError(error)
     return false
   }
 }

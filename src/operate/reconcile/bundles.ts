@@ -1,5 +1,6 @@
 import { memo } from '../../base/memo.js'
 import { defaultProcessor, isLinux, ownProcessor, runsHere, supportedProcessors } from '../../base/processor.js'
+import { discardError, fallBackTo } from '../../base/trace.js'
 import type { Bundle } from '../../bundle/ensure.js'
 import { findBinaries } from '../../bundle/ready.js'
 import { wantedBy } from '../../bundle/wanted.js'
@@ -41,7 +42,10 @@ export const bundlesOf = (
   const processorOf = (machine: Machine): Promise<string> => {
     const answer = asked.get(machine) ?? (fleet.isLab ? Promise.resolve(ownProcessor()) : askProcessor(machine))
     asked.set(machine, answer)
-    answer.catch(() => asked.delete(machine))
+    answer.catch((error: unknown) => {
+      discardError(error)
+      return asked.delete(machine)
+    })
     return answer
   }
   // Control planes first: they have the data already that a trial may bring.
@@ -57,7 +61,7 @@ export const bundlesOf = (
   /** The record has one digest, and the programs for each type have another. */
   const isMixed = async (): Promise<boolean> => {
     if (isPinned(cluster.kubernetesVersion)) return false
-    const types = await Promise.all(hosts.map(({ name }) => processorOf(fleet.machine(name)).catch(() => undefined)))
+    const types = await Promise.all(hosts.map(({ name }) => processorOf(fleet.machine(name)).catch(fallBackTo(undefined))))
     return new Set(types.filter(Boolean)).size > 1
   }
   const expected = async (): Promise<string | undefined> => ((await isMixed()) ? undefined : recorded)
@@ -65,7 +69,7 @@ export const bundlesOf = (
   const ofType = memo((processor) => {
     // One after another, because they share the steps in the progress.
     const build = async (): Promise<Bundle> => bundleFor(cluster, options, { forLab, processor, kubernetesDigest: await expected() })
-    last = last ? last.then(build, build) : build()
+    last = last ? last.catch(fallBackTo(undefined)).then(build) : build()
     return last
   })
   const cached = async (processor: string): Promise<Bundle['binaries'] | undefined> =>
@@ -77,6 +81,7 @@ export const bundlesOf = (
     if (own) return onThisComputer(own)
     const host = await firstHost().catch((error: unknown) => {
       if (!isLinux() && !onlyCached) throw error
+      discardError(error)
     })
     if (!host && !isLinux()) return undefined
     const processor = host?.processor ?? ownProcessor()

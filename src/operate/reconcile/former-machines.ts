@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { reasonOf } from '../../base/reason.js'
+import { discardError, fallBackTo } from '../../base/trace.js'
 import { warnOfEtcdCopies } from '../../features/takeover/steps/etcd-copies.js'
 import type { Machine } from '../../machine/machine.js'
 import { goneAfterMs, respondsEventually } from '../../machine/responds.js'
@@ -62,7 +63,10 @@ const presenceOf = ({ lab, fleet }: Pick<Target, 'lab' | 'fleet'>, declared: rea
     const responding = respondsEventually(machine, withinMs).catch((error: unknown) => {
       if (!isRefusal(error)) throw error
       const own = machineOfHost(name)
-      if (declared.includes(own)) return false
+      if (declared.includes(own)) {
+        discardError(error)
+        return false
+      }
       throw problemError(
         'left-machine-refuses',
         { address: machine.address, reason: reasonOf(error), name: own },
@@ -81,7 +85,7 @@ const leavingOf = ({ machines, target, responds }: Former): Leaving => {
   if (lab) {
     // A lab machine with another address is a new machine with the same name.
     const isPart = async (name: string): Promise<boolean> => {
-      const settings = await readFile(join(lab.paths.machine(machineOfHost(name)).upper, 'etc/quorate-lab'), 'utf8').catch(() => '')
+      const settings = await readFile(join(lab.paths.machine(machineOfHost(name)).upper, 'etc/quorate-lab'), 'utf8').catch(fallBackTo(''))
       return settings.includes(`ADDRESS=${specOf(name).address}/`)
     }
     return { machines, fleet, responds, isPart, remove: (name) => lab.remove(machineOfHost(name)) }

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../../base/trace.js'
 import { guestScript } from '../../machine/guest-script.js'
 import { balancers, controlPlanes, entryAddresses, hasVirtualIp } from '../../model/cluster.js'
 import { type Problem, problem } from '../../model/problem.js'
@@ -16,7 +17,7 @@ export const examineAddresses = async ({ baseline, session }: Context): Promise<
   const added = entryAddresses(cluster).filter((one) => !known.flatMap(entryAddresses).includes(one))
   if (added.length === 0) return []
   const { ctx } = await session()
-  const seen = await Promise.all(askers.map(({ name }) => ctx.facts(name).catch(() => undefined)))
+  const seen = await Promise.all(askers.map(({ name }) => ctx.facts(name).catch(fallBackTo(undefined))))
   const reached = seen.flatMap((one) => (one?.reachable ? [one] : []))
   const [first] = reached
   if (!first) return []

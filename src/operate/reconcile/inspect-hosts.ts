@@ -1,4 +1,5 @@
 import { reasonOf } from '../../base/reason.js'
+import { fallBackTo } from '../../base/trace.js'
 import { clusterIdOfData } from '../../etcd/data-owner.js'
 import { readTakeover } from '../../features/takeover/operate/record.js'
 import { etcdMachines, sameMachine } from '../../model/cluster.js'
@@ -42,7 +43,7 @@ const acceptOwnData = async (
   const withData = [...facts].filter(([, { leftovers }]) => leftovers.includes(etcdData))
   const member = etcdMachines(cluster).find(({ name }) => members.has(name))
   if (withData.length === 0 || !member) return
-  const idOn = (name: string): Promise<string | undefined> => clusterIdOfData(fleet.machine(name)).catch(() => undefined)
+  const idOn = (name: string): Promise<string | undefined> => clusterIdOfData(fleet.machine(name)).catch(fallBackTo(undefined))
   const own = await idOn(member.name)
   for (const [name, one] of withData)
     if (own !== undefined && (await idOn(name)) === own)

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../../base/trace.js'
 import { fullShare } from '../../etcd/reclaim.js'
 import { type Problem, problem } from '../../model/problem.js'
 import { quotaBytesOf } from '../../render/etcd.js'
@@ -10,7 +11,7 @@ export const examineLowerQuota = async ({ target, baseline, session }: Context):
   const quota = quotaBytesOf(target.cluster)
   if (!baseline.served || !baseline.files.some((file) => quotaBytesOf(file) > quota)) return []
   const asked = (await session()).ctx.etcd.map(async ({ machine, client }) => {
-    const size = (await client.status({ deadlineMs: 5000 }).catch(() => undefined))?.dbSizeBytes ?? 0
+    const size = (await client.status({ deadlineMs: 5000 }).catch(fallBackTo(undefined)))?.dbSizeBytes ?? 0
     return size > fullShare * quota ? [problem('etcd-quota-too-small', { sizeMiB: mib(size), quotaMiB: mib(quota) }, { machine })] : []
   })
   return (await Promise.all(asked)).flat()

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { delimiter, join } from 'node:path'
+import { discardError, fallBackTo } from '../../base/trace.js'
 import { guestScript } from '../../machine/guest-script.js'
 import { type Cluster, controlPlanes, type MachineSpec } from '../../model/cluster.js'
 import { apiServerPort, userEndpointUrl } from '../../render/endpoint.js'
@@ -36,7 +37,7 @@ export const pinnedIn = (output: string, hosts: readonly string[], isOnHost: boo
 const onThisComputer = async (): Promise<string> => {
   const paths = process.env.KUBECONFIG?.split(delimiter) ?? [join(homedir(), '.kube', 'config')]
   const found = paths.map(async (path) => {
-    const text = await readFile(path, 'utf8').catch(() => '')
+    const text = await readFile(path, 'utf8').catch(fallBackTo(''))
     return [...text.matchAll(/server"?: *"?(https:[^"\s,]+)/g)].map(([, url]) => `${path} ${url}\n`).join('')
   })
   return (await Promise.all(found)).join('')
@@ -76,12 +77,13 @@ export const notePinnedClients = async (context: Context): Promise<void> => {
     try {
       const { stdout } = await target.fleet.machine(name).sh(guestScript('observe/kubeconfigs.sh'), { timeoutMs: 20_000 })
       return pinnedIn(stdout, hosts, name === former.name).map((path) => `${path} on ${name}`)
-    } catch {
+    } catch (error) {
+      discardError(error)
       return [`perhaps files on ${name}, which did not answer`]
     }
   })
   const here = pinnedIn(await onThisComputer(), hosts, false).map((path) => `${path} on this computer`)
-  const objects = await inObjects(context, hosts).catch(() => ['perhaps objects in the cluster, which could not be listed'])
+  const objects = await inObjects(context, hosts).catch(fallBackTo(['perhaps objects in the cluster, which could not be listed']))
   const found = [...here, ...(await Promise.all(onMachines)).flat(), ...objects, 'all earlier copies of admin.conf']
   const text = `these still name ${former.name}, and fail while it is down: ${found.join('; ')}. Set their server to ${userEndpointUrl(target.cluster)}`
   options.emit({ type: 'note', level: 'warning', text })

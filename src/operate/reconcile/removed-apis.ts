@@ -1,3 +1,4 @@
+import { fallBackTo } from '../../base/trace.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
 import { versionOf } from '../../config/versions.js'
 import { askApiServer } from '../../drain/access.js'
@@ -42,7 +43,9 @@ export const deprecatedRequests = (metrics: string, minor: number): string[] => 
 
 /** Warns if clients use API versions that the new version removes. Ignores API servers that do not respond. */
 export const warnOfDeprecatedRequests = async (servers: Iterable<KubernetesClient>, minor: number, emit: Emit): Promise<void> => {
-  const texts = await Promise.all([...servers].map((one) => one.raw('GET', '/metrics', { deadlineMs: 15_000 }).catch(() => undefined)))
+  const texts = await Promise.all(
+    [...servers].map((one) => one.raw('GET', '/metrics', { deadlineMs: 15_000 }).catch(fallBackTo(undefined))),
+  )
   const used = new Set(texts.flatMap((one) => (one?.status === 200 ? deprecatedRequests(one.body.toString('utf8'), minor) : [])))
   if (used.size === 0) return
   const text = `Kubernetes 1.${minor} does not support these API versions, which clients of this cluster have used: ${[...used].sort().join(', ')}`

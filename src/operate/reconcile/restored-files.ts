@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { flagsDir } from '../../backup/manifest.js'
+import { fallBackTo } from '../../base/trace.js'
 import { encryptionFlag, userFilesOf } from '../../config/flag-files.js'
 import { gapsBetween, parseEncryption } from '../../features/encryption/etcd.js'
 import { type Problem, problem } from '../../model/problem.js'
@@ -27,7 +28,7 @@ export const takeSecretFiles = async ({ cluster, state }: Target, texts: Readonl
   const refusals = isNamed ? [] : await refusalsFor('the cluster file', undefined)
   for (const { flag, name, path } of userFilesOf(cluster)) {
     const saved = texts[flagsDir + name]
-    const read = (one: string): Promise<string | undefined> => readFile(one, 'utf8').catch(() => undefined)
+    const read = (one: string): Promise<string | undefined> => readFile(one, 'utf8').catch(fallBackTo(undefined))
     const present = (await read(path)) ?? (await read(copyPath(state.pki, name)))
     if (present === undefined && saved !== undefined) await keepSecretFile(state.pki, name, saved)
     if (flag === encryptionFlag && present !== undefined) refusals.push(...(await refusalsFor(path, present)))

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../../base/trace.js'
 import { predictOutages } from '../../config/budget.js'
 import { isUnfinished } from '../../features/takeover/operate/record.js'
 import type { CheckResult } from '../../model/check.js'
@@ -63,7 +64,7 @@ const joining = async ({ cluster, state }: Target, { dataLost = [] }: BuildOptio
  */
 const prepareBundles = async ({ cluster, ctx, excused }: Session, bundles: Bundles): Promise<void> => {
   const prepare = async ({ name }: MachineSpec): Promise<boolean> => {
-    const isLacking = (await uploadBundle.observe(ctx, name).catch(() => undefined))?.state === 'todo'
+    const isLacking = (await uploadBundle.observe(ctx, name).catch(fallBackTo(undefined)))?.state === 'todo'
     if (isLacking) await bundles.for(ctx.fleet.machine(name))
     return isLacking
   }

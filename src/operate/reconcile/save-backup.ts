@@ -17,6 +17,7 @@ import { type Contents, pack } from '../../backup/pack.js'
 import { openPlace, stoppable } from '../../backup/place.js'
 import { besideOf, removeAbandoned } from '../../base/atomic-file.js'
 import { sha256 } from '../../base/sha256.js'
+import { fallBackTo } from '../../base/trace.js'
 import type { EtcdClient, EtcdStatus } from '../../client/etcd.js'
 import type { CallOptions } from '../../client/http.js'
 import { toYaml } from '../../config/to-yaml.js'
@@ -126,7 +127,7 @@ const collectObserved = async (session: Session, snapshotPath: string): Promise<
   const snapshot = await takeSnapshot(ctx, snapshotPath)
   // After the snapshot, so that they include a key of Secrets that was added meanwhile.
   const texts = await readObservedFiles(session)
-  const kubernetes = await (await ctx.api(2000))?.version().catch(() => undefined)
+  const kubernetes = await (await ctx.api(2000))?.version().catch(fallBackTo(undefined))
   const head = { cluster: cluster.name, authority: authorityDigest(credentials.api.ca), at, place: state.place, observed: true as const }
   return { manifest: manifestOf(head, kubernetes ?? cluster.kubernetesVersion, snapshot, texts), texts }
 }

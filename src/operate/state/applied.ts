@@ -4,6 +4,7 @@ import { hostname, userInfo } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
 import { replaceFile } from '../../base/atomic-file.js'
 import { sha256 } from '../../base/sha256.js'
+import { discardError } from '../../base/trace.js'
 import { compareVersions } from '../../config/version-change.js'
 import type { Fleet } from '../../machine/fleet.js'
 import { balancers, type Cluster, controlPlanes, entriesOf, type MachineSpec, topologyOf } from '../../model/cluster.js'
@@ -18,7 +19,7 @@ import { isOlder, type VersionRecord, versionBefore } from './version-record.js'
 
 const read = async (path: string): Promise<Applied | undefined> => {
   const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return undefined
+    if (error.code === 'ENOENT') return discardError(error)
     throw error
   })
   return text === undefined ? undefined : parseChange(text, path)

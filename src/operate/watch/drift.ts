@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises'
+import { discardError, fallBackTo } from '../../base/trace.js'
 import { allSteps, type Plan } from '../../model/plan.js'
 import type { Drift } from '../../model/snapshot.js'
 import { parseOwner } from '../../run/lock-owner.js'
@@ -9,10 +10,11 @@ import { lockOf, type StateDir } from '../state/state.js'
 
 /** Whether a process of this computer changes or drills the cluster. Does not touch its lock. */
 export const isChanging = async (cluster: string, { place }: StateDir): Promise<boolean> => {
-  const owner = await readFile(lockOf(cluster, place), 'utf8').then(parseOwner, () => undefined)
+  const owner = await readFile(lockOf(cluster, place), 'utf8').then(parseOwner, fallBackTo(undefined))
   try {
     return owner !== undefined && process.kill(owner.pid, 0)
   } catch (error) {
+    discardError(error)
     return (error as NodeJS.ErrnoException).code === 'EPERM'
   }
 }

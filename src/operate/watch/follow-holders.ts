@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { type Clock, pause } from '../../base/clock.js'
+import { fallBackTo } from '../../base/trace.js'
 import type { Machine } from '../../machine/machine.js'
 import { hasLogin } from '../../model/condition.js'
 import { ownerScript } from '../../probes/samplers/owner-script.js'
@@ -57,7 +58,7 @@ export const followBalancer = async (
     // The checks tell why a balancer does not respond.
     await machine
       .sh(ownerScript(holders.address, beatMs.idle, beatMs.holding), { onLine, timeoutMs: sessionMs, signal: own })
-      .catch(() => undefined)
+      .catch(fallBackTo(undefined))
     // The next session continues one whose time is over.
     if (signal.aborted || performance.now() - beganMs >= sessionMs - 1000) continue
     if (!own.aborted) lose()

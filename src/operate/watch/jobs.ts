@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { fallBackTo } from '../../base/trace.js'
 import { Slots } from '../../machine/slots.js'
 import { errorText } from '../../model/error-text.js'
 import { contextOf, emptyObserved } from '../../observe/cluster-facts.js'
@@ -64,7 +65,7 @@ export const partJobs = async ({ session, knowledge, signal, isDoubted, learned 
       everyMs: () => (isDoubted(part) && intervalsMs[part] > 2 * minuteMs ? intervalsMs[part] / 5 : intervalsMs[part]),
       run: async () => {
         // Throws only if the signal has aborted.
-        const sight = await look(part, looks++ === 0).catch(() => undefined)
+        const sight = await look(part, looks++ === 0).catch(fallBackTo(undefined))
         if (!sight || signal.aborted) return
         const known = knowledge.facts[part]
         knowledge.facts[part] = learn(known, part, sight, Date.now())

@@ -1,5 +1,6 @@
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
+import { discardError } from '../../base/trace.js'
 import type { Cluster } from '../../model/cluster.js'
 import { problemError } from '../../model/problem.js'
 import { reachedAs, type Target, targetOf } from '../access/place.js'
@@ -21,8 +22,9 @@ export const runningTarget = async (wanted: Cluster, state: StateDir): Promise<T
 const writtenMs = (path: string): number | undefined => {
   try {
     return statSync(path).mtimeMs
-  } catch {
+  } catch (error) {
     // Whoever reads the file reports why it cannot.
+    discardError(error)
     return undefined
   }
 }

@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream'
 import { connect } from 'node:tls'
 import { monotonicMs } from '../../base/clock.js'
 import { reasonOf } from '../../base/reason.js'
+import { fallBackTo } from '../../base/trace.js'
 import type { Fleet } from '../../machine/fleet.js'
 import { causeOf } from '../clients/connect.js'
 import { defaultDeadlines } from '../clients/protocol.js'
@@ -59,7 +60,7 @@ const attempt = async (dial: Fleet['dial'], probe: Probe, untilMs: number): Prom
     return whyNotConnected(error)
   }
   // The request reports the errors of its connection.
-  connection.on('error', () => undefined)
+  connection.on('error', fallBackTo(undefined))
   const why = probe.protocol === 'tcp' ? '' : await get(connection, probe, untilMs)
   connection.destroy()
   return why

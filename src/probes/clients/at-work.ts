@@ -1,4 +1,5 @@
 import { monotonicMs, pause } from '../../base/clock.js'
+import { fallBackTo } from '../../base/trace.js'
 import { Failure, type Server } from './connect.js'
 import type { Http2Client } from './http2.js'
 import type { Seen } from './objects.js'
@@ -97,7 +98,7 @@ export class AtWork {
       const made = await this.#call('POST', all, pod(name))
       if (!made) throw new Unasked('no pod could be made')
       const done = await this.#seen(`${all}/${name}`, (one) => one.status?.conditions?.some((c) => c.type === 'PodScheduled') === true)
-      await this.#call('DELETE', `${all}/${name}`, { gracePeriodSeconds: 0 }).catch(() => undefined)
+      await this.#call('DELETE', `${all}/${name}`, { gracePeriodSeconds: 0 }).catch(fallBackTo(undefined))
       return done
     })
   }

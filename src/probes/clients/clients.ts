@@ -1,5 +1,6 @@
 import type { TLSSocket } from 'node:tls'
 import { monotonicMs } from '../../base/clock.js'
+import { discardError, fallBackTo } from '../../base/trace.js'
 import { Failure, openTls, type Server } from './connect.js'
 import { type Answer, exchange, type Request } from './http1.js'
 
@@ -23,7 +24,7 @@ export const newConnection = (server: Server, patience: Patience): Client => ({
     try {
       return await exchange(socket, { ...request, close: true }, untilMs)
     } finally {
-      socket.on('error', () => undefined)
+      socket.on('error', fallBackTo(undefined))
       socket.destroy()
     }
   },
@@ -39,7 +40,7 @@ export const keptConnection = (server: Server, patience: Patience): Client => {
   let last: Promise<unknown> = Promise.resolve()
   let closed = false
   const drop = (): void => {
-    socket?.on('error', () => undefined)
+    socket?.on('error', fallBackTo(undefined))
     socket?.destroy()
     socket = undefined
   }
@@ -60,9 +61,12 @@ export const keptConnection = (server: Server, patience: Patience): Client => {
     call: (request, untilMs) => {
       const next = last.then(
         () => one(request, untilMs),
-        () => one(request, untilMs),
+        (error: unknown) => {
+          discardError(error)
+          return one(request, untilMs)
+        },
       )
-      last = next.catch(() => undefined)
+      last = next.catch(fallBackTo(undefined))
       return next
     },
     close: () => {

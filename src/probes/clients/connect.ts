@@ -1,6 +1,7 @@
 import { type Socket, connect as tcpConnect } from 'node:net'
 import { type SecureContext, type TLSSocket, connect as tlsConnect } from 'node:tls'
 import { monotonicMs } from '../../base/clock.js'
+import { fallBackTo } from '../../base/trace.js'
 import type { Path } from './path.js'
 import type { ServerAddress } from './protocol.js'
 
@@ -66,7 +67,7 @@ const openTcp = (address: ServerAddress, timeoutMs: number): Promise<Socket> =>
     const fail = (cause: string, stage: Stage = 'connect'): void => {
       clearTimeout(timer)
       // A late error of a socket without a listener must not end the process.
-      socket.on('error', () => undefined)
+      socket.on('error', fallBackTo(undefined))
       socket.destroy()
       reject(new Failure(stage, cause))
     }
@@ -113,7 +114,7 @@ const openAt = async (server: Server, address: ServerAddress, protocol: Protocol
     const fail = (cause: string): void => {
       clearTimeout(timer)
       for (const one of [socket, raw]) {
-        one.on('error', () => undefined)
+        one.on('error', fallBackTo(undefined))
         one.destroy()
       }
       reject(new Failure('TLS', cause))

@@ -1,6 +1,7 @@
 import { request as httpRequest, type IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import { monotonicMs } from '../../base/clock.js'
+import { discardError } from '../../base/trace.js'
 import { causeOf, Failure, type Stage } from './connect.js'
 
 export interface Request {
@@ -28,8 +29,6 @@ const headersOf = ({ host, body, contentType = 'application/json', close }: Requ
   ...(body === undefined ? {} : { 'content-type': contentType, 'content-length': Buffer.byteLength(body) }),
 })
 
-const ignore = (): void => undefined
-
 /**
  * Sends one request on an open connection and reads the response until `untilMs`. Throws Failure in stage send, answer or body and destroys
  * the connection.
@@ -47,7 +46,7 @@ export const exchange = (socket: Duplex, request: Request, untilMs: number): Pro
       clearTimeout(timer)
       socket.off('end', onEnd)
       // An error of an idle connection appears as a failure of its next request.
-      socket.on('error', ignore)
+      socket.on('error', discardError)
     }
     const fail = (cause: string): void => {
       finish()
@@ -66,7 +65,7 @@ export const exchange = (socket: Duplex, request: Request, untilMs: number): Pro
         resolve({ status: answer.statusCode ?? 0, body: Buffer.concat(parts).toString('utf8'), keep: asked.shouldKeepAlive })
       })
     }
-    socket.off('error', ignore)
+    socket.off('error', discardError)
     socket.once('end', onEnd)
     const { method, path, body } = request
     const asked = httpRequest({ method, path, headers: headersOf(request), createConnection: () => socket })

@@ -1,5 +1,6 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect as connectHttp2, constants } from 'node:http2'
 import { monotonicMs } from '../../base/clock.js'
+import { discardError, fallBackTo } from '../../base/trace.js'
 import type { Client, Patience } from './clients.js'
 import { causeOf, Failure, openTls, type Server, type Stage } from './connect.js'
 import type { Answer, Request } from './http1.js'
@@ -35,7 +36,10 @@ export class Http2Client implements Client {
     try {
       return await this.#once(request, untilMs)
     } catch (error) {
-      if (error instanceof Failure && unprocessed.has(error.reason)) return await this.#once(request, untilMs)
+      if (error instanceof Failure && unprocessed.has(error.reason)) {
+        discardError(error)
+        return await this.#once(request, untilMs)
+      }
       throw error
     }
   }
@@ -95,7 +99,7 @@ export class Http2Client implements Client {
     const session = connectHttp2(`https://${this.server.serverName}`, { createConnection: () => socket })
     this.#open.add(session)
     session.setMaxListeners(0)
-    session.on('error', () => undefined)
+    session.on('error', fallBackTo(undefined))
     session.on('goaway', () => {
       // Open streams may finish. New ones use a new session.
       if (this.#session === session) this.#session = undefined
@@ -137,7 +141,8 @@ const guard = (session: ClientHttp2Session, patience: Patience, onData: (heard: 
         heardMs = monotonicMs()
         wait()
       })
-    } catch {
+    } catch (error) {
+      discardError(error)
       session.destroy()
     }
   }
@@ -165,8 +170,8 @@ class Asked {
   })
 
   constructor(session: ClientHttp2Session, request: Request, onData: (part: Buffer) => void) {
-    this.begun.catch(() => undefined)
-    this.ended.catch(() => undefined)
+    this.begun.catch(fallBackTo(undefined))
+    this.ended.catch(fallBackTo(undefined))
     const { method, path, host, body } = request
     try {
       this.#stream = session.request(

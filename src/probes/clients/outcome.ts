@@ -1,3 +1,4 @@
+import { discardError } from '../../base/trace.js'
 import type { Outcome } from '../../history/types.js'
 import type { Client } from './clients.js'
 import { Failure } from './connect.js'
@@ -25,7 +26,8 @@ export interface Reply {
 const saysAbsent = (body: string): boolean => {
   try {
     return (JSON.parse(body) as { reason?: string }).reason === 'NotFound'
-  } catch {
+  } catch (error) {
+    discardError(error)
     return false
   }
 }

@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
+import { fallBackTo } from '../../base/trace.js'
 import type { ServerAddress } from './protocol.js'
 
 /**
@@ -22,7 +23,7 @@ export class Path {
 
   async cut(): Promise<void> {
     if (this.#deadEnd) return
-    const server = createServer((socket) => socket.on('error', () => undefined).resume())
+    const server = createServer((socket) => socket.on('error', fallBackTo(undefined)).resume())
     await once(server.listen(0, '127.0.0.1'), 'listening')
     this.#deadEnd = server
     for (const socket of this.#open) socket.destroy()

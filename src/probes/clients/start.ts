@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
+import { discardError, fallBackTo } from '../../base/trace.js'
 import type { Operation, WatchEvent } from '../../history/types.js'
 import { problemError } from '../../model/problem.js'
 import { packageProgram } from '../../package.js'
@@ -71,7 +72,7 @@ class Handle {
     private readonly child: ChildProcess,
     private readonly options: LoadClientOptions,
   ) {
-    child.stdin?.on('error', () => undefined)
+    child.stdin?.on('error', fallBackTo(undefined))
     child.stderr?.on('data', (chunk: Buffer) => {
       this.#stderr = (this.#stderr + chunk.toString('utf8')).slice(-2000)
     })
@@ -129,7 +130,8 @@ class Handle {
     let line: Line
     try {
       line = JSON.parse(text) as Line
-    } catch {
+    } catch (error) {
+      discardError(error)
       this.options.onProblem?.(`not a line of the load client: ${text.slice(0, 200)}`)
       return
     }

@@ -1,4 +1,5 @@
 import { monotonicMs } from '../../base/clock.js'
+import { fallBackTo } from '../../base/trace.js'
 import type { Fleet } from '../../machine/fleet.js'
 import type { Cluster } from '../../model/cluster.js'
 
@@ -34,7 +35,7 @@ export class MachineClock {
 /** Round-trip time to a machine, limited by the first response of its SSH port. */
 const roundTrip = async (fleet: Fleet, address: string, port: number): Promise<number> => {
   const startMs = monotonicMs()
-  const socket = await fleet.dial(address, port, { timeoutMs: 2000 }).catch(() => undefined)
+  const socket = await fleet.dial(address, port, { timeoutMs: 2000 }).catch(fallBackTo(undefined))
   socket?.destroy()
   return monotonicMs() - startMs
 }

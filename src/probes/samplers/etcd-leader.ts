@@ -1,4 +1,5 @@
 import { monotonicMs } from '../../base/clock.js'
+import { discardError } from '../../base/trace.js'
 import type { EtcdClient } from '../../client/etcd.js'
 import type { Interval } from '../samples.js'
 
@@ -76,7 +77,8 @@ export const sampleEtcd = (clients: readonly { machine: string; client: EtcdClie
       const status = await client.status({ deadlineMs, signal })
       const { memberId, leaderId, raftTerm, isLearner } = status
       record.see({ machine, atMs, answered: true, memberId, leaderId, term: raftTerm, isLearner })
-    } catch {
+    } catch (error) {
+      discardError(error)
       if (!signal.aborted) record.see({ machine, atMs, answered: false })
     }
   }

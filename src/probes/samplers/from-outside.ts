@@ -1,4 +1,5 @@
 import { readlink } from 'node:fs/promises'
+import { fallBackTo } from '../../base/trace.js'
 import type { Lab } from '../../lab/lab.js'
 import { mountedCgroups } from '../../lab/mounted-cgroups.js'
 import { runProcess } from '../../machine/process.js'
@@ -16,7 +17,8 @@ const networkOf = async (lab: Lab, machine: string): Promise<string> => {
   const oldestFirst = mountedCgroups(lab.paths.cgroup)
     .processesOf(machine)
     .toSorted((a, b) => a - b)
-  for (const path of oldestFirst.map((pid) => `/proc/${pid}/ns/net`)) if ((await readlink(path).catch(() => '')) === wanted) return path
+  for (const path of oldestFirst.map((pid) => `/proc/${pid}/ns/net`))
+    if ((await readlink(path).catch(fallBackTo(''))) === wanted) return path
   throw new Error(`no process of ${machine} was found on this computer`)
 }
 

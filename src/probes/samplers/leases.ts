@@ -1,4 +1,5 @@
 import { monotonicMs, pause } from '../../base/clock.js'
+import { discardError } from '../../base/trace.js'
 import type { KubernetesClient } from '../../client/kubernetes.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import type { Interval } from '../samples.js'
@@ -97,8 +98,9 @@ export const sampleLeases = (
         // Every holder renews its lease every few seconds. Without any event, the connection is dead.
         const options = { deadlineMs: 1500, idleMs: 4000, signal, resourceVersion: list.metadata.resourceVersion ?? '' }
         for await (const event of client.watch<Lease>(leasesPath, options)) if (event.type !== 'BOOKMARK') see(event.object)
-      } catch {
+      } catch (error) {
         // The server is down or cut off. The other watches continue, and this one reconnects.
+        discardError(error)
       }
       if (!signal.aborted) await pause(300)
     }

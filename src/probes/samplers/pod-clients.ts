@@ -1,3 +1,4 @@
+import { fallBackTo } from '../../base/trace.js'
 import { until } from '../../base/until.js'
 import type { MeasuredCluster } from '../measured-cluster.js'
 import type { NodeReach } from './from-nodes.js'
@@ -19,13 +20,10 @@ export const startPodClients = (
   const { signal } = over
   let asks: readonly Ask[] | undefined
   const learn = (): Promise<readonly Ask[] | undefined> =>
-    connections.anyServer.ask((client) => asksOf(client, cluster.network.dnsDomain, pace), signal).catch(() => undefined)
-  void until({ everyMs: 500, withinMs: Number.POSITIVE_INFINITY, signal }, learn, () => undefined).then(
-    (found) => {
-      asks = found
-    },
-    () => undefined,
-  )
+    connections.anyServer.ask((client) => asksOf(client, cluster.network.dnsDomain, pace), signal).catch(fallBackTo(undefined))
+  void until({ everyMs: 500, withinMs: Number.POSITIVE_INFINITY, signal }, learn, () => undefined).then((found) => {
+    asks = found
+  }, fallBackTo(undefined))
   const agents = runAgents(access, reach ? nodeAgents(reach, pace, () => asks) : podAgents(cluster, pace, () => asks))
   const stop = (): void => {
     over.abort()

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../../base/trace.js'
 import { haproxyStat, parseStat } from '../../client/haproxy.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import type { HostedPods } from '../../features/hosted/probes.js'
@@ -44,7 +45,7 @@ const proxiesOf = ({ cluster, owners }: RoleSources): string[] => {
 const behindEndpoint = async (sources: RoleSources): Promise<string | undefined> => {
   // Without the counters, any API server is as good as another.
   if (sources.cluster.observed) return undefined
-  const asked = proxiesOf(sources).map((name) => haproxyStat(sources.fleet.machine(name), 2000).catch(() => ''))
+  const asked = proxiesOf(sources).map((name) => haproxyStat(sources.fleet.machine(name), 2000).catch(fallBackTo('')))
   return busiestServer(await Promise.all(asked))
 }
 
@@ -60,7 +61,10 @@ export const dnsNodes = async (anyServer: FirstAnswer): Promise<string[]> => {
 /** Returns the current holder of each role. Omits unknown ones. Never throws. */
 export const rolesNow = async (sources: RoleSources): Promise<Roles> => {
   const { cluster, owners, leases, etcd, anyServer, pods } = sources
-  const [apiServer, dns] = await Promise.all([behindEndpoint(sources).catch(() => undefined), dnsNodes(anyServer).catch(() => [])])
+  const [apiServer, dns] = await Promise.all([
+    behindEndpoint(sources).catch(fallBackTo(undefined)),
+    dnsNodes(anyServer).catch(fallBackTo([])),
+  ])
   const seen = {
     etcdLeader: etcd.leader(),
     virtualIpHolder: owners?.holder(),

@@ -1,4 +1,5 @@
 import { type FileHandle, open, stat } from 'node:fs/promises'
+import { discardError } from '../../base/trace.js'
 import type { Event } from '../../model/event.js'
 
 const chunkBytes = 256 * 1024
@@ -30,7 +31,8 @@ const eventIn = (line: string): Event | undefined => {
   try {
     const event = JSON.parse(line) as Event | null
     return event?.v === 1 ? event : undefined
-  } catch {
+  } catch (error) {
+    discardError(error)
     return undefined
   }
 }
@@ -44,7 +46,9 @@ export const journalReader = (path: string, take: (event: Event) => void): (() =
   let position = 0
   let rest: Buffer = Buffer.alloc(0)
   return async () => {
-    const found = await stat(path).catch((error: NodeJS.ErrnoException) => (error.code === 'ENOENT' ? undefined : Promise.reject(error)))
+    const found = await stat(path).catch((error: NodeJS.ErrnoException) =>
+      error.code === 'ENOENT' ? discardError(error) : Promise.reject(error),
+    )
     if (!found || (found.ino === inode && found.size === position)) return false
     const file = await open(path)
     try {

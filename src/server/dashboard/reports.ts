@@ -1,6 +1,7 @@
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { reasonOf } from '../../base/reason.js'
+import { discardError } from '../../base/trace.js'
 import type { ReportLink } from '../../model/view.js'
 import { parseReport } from '../../report/json.js'
 
@@ -11,6 +12,7 @@ const isId = (name: string): boolean => /^\w[\w.-]{0,99}$/.test(name)
 
 const unlessMissing = (error: NodeJS.ErrnoException): undefined => {
   if (error.code !== 'ENOENT' && error.code !== 'ENOTDIR') throw error
+  discardError(error)
 }
 
 const linkOf = async (id: string, file: string): Promise<ReportLink> => {

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
+import { discardError } from '../../base/trace.js'
 import { ApiError, type KubernetesClient } from '../../client/kubernetes.js'
 import type { KubernetesObject } from '../../client/kubernetes-object.js'
 import type { Difference, Edit } from '../../model/plan.js'
@@ -88,7 +89,7 @@ export const findObject = async (client: Client, object: KubernetesObject): Prom
     return await client.find(await client.pathOf(object))
   } catch (error) {
     // Its kind does not exist yet.
-    if (error instanceof ApiError && error.status === 404) return undefined
+    if (error instanceof ApiError && error.status === 404) return discardError(error)
     throw error
   }
 }
@@ -121,7 +122,10 @@ const differenceOf = async (client: Client, { live, applied, isRecorded, edits }
     return objectText(live) === objectText(after) ? [] : [{ of, action: 'update', lines: objectLines(live, after) }]
   } catch (error) {
     // An earlier step may repair what rejects the request, such as a webhook. If not, the declaration reports it.
-    if (error instanceof ApiError) return [{ of, action: 'update', lines: [] }]
+    if (error instanceof ApiError) {
+      discardError(error)
+      return [{ of, action: 'update', lines: [] }]
+    }
     throw error
   }
 }

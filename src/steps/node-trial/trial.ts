@@ -1,4 +1,5 @@
 import { reasonOf } from '../../base/reason.js'
+import { fallBackTo } from '../../base/trace.js'
 import { pick } from '../../machine/ssh-fleet.js'
 import { kubeletKubeconfig } from '../../model/managed-file.js'
 import type { Difference } from '../../model/plan.js'
@@ -90,7 +91,7 @@ export const onTrial = (work: StepWork, path: string): StepWork => {
       if (state !== 'done')
         await work.run(ctx, machine).catch(async (error: unknown) => {
           // The work takes back a configuration with which a program does not start.
-          if (await isAsBefore(ctx, machine, trial.previous).catch(() => false)) await close(ctx, machine, path)
+          if (await isAsBefore(ctx, machine, trial.previous).catch(fallBackTo(false))) await close(ctx, machine, path)
           throw error
         })
 

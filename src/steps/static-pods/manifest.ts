@@ -1,4 +1,5 @@
 import { parse } from 'yaml'
+import { discardError } from '../../base/trace.js'
 
 interface Probe {
   httpGet?: { host?: string; port?: string | number; path?: string; scheme?: string }
@@ -22,7 +23,8 @@ interface Pod {
 const parsed = (text: string): unknown => {
   try {
     return parse(text, { logLevel: 'error' })
-  } catch {
+  } catch (error) {
+    discardError(error)
     return text
   }
 }

@@ -1,3 +1,4 @@
+import { discardError } from '../../base/trace.js'
 import { controlPlanes } from '../../model/cluster.js'
 import type { Edit } from '../../model/plan.js'
 import { ProblemError } from '../../model/problem.js'
@@ -44,7 +45,10 @@ export const editsOfOthers = async (ctx: StepContext, machine: string, paths: re
   const others = controlPlanes(ctx.cluster).filter(({ name }) => name !== machine)
   // A machine that does not respond must not prevent a repair. Its own steps report it.
   const unlessSilent = (error: unknown): Edit[] => {
-    if (error instanceof ProblemError && error.problem.code === problemCodes['machine-unreachable']) return []
+    if (error instanceof ProblemError && error.problem.code === problemCodes['machine-unreachable']) {
+      discardError(error)
+      return []
+    }
     throw error
   }
   return (await Promise.all(others.map(({ name }) => editsOn(ctx, name, paths, has).catch(unlessSilent)))).flat()

@@ -1,3 +1,4 @@
+import { discardError, fallBackTo } from '../../../base/trace.js'
 import { until } from '../../../base/until.js'
 import { ApiError, type KubernetesClient, type KubernetesObject } from '../../../client/kubernetes.js'
 import { askApiServer } from '../../../drain/access.js'
@@ -56,6 +57,7 @@ const requireValid = async (ctx: StepContext, { revisions, wanted, existing = []
   const attempt = (client: KubernetesClient, object: KubernetesObject): Promise<unknown> =>
     applyOverDefaults(client, object, { manager: 'helm', dryRun: true }).catch((error: unknown) => {
       if (!(error instanceof ApiError) || error.status === 422) throw error
+      discardError(error)
     })
   const objects = existing.flatMap(({ declared, arrives }) => (!arrives && isReplaceable(declared) ? [declared] : []))
   await applyAll(ctx, objects, attempt, wanted?.secrets)
@@ -122,7 +124,7 @@ const reconcileRelease = async (ctx: StepContext, subject: Subject): Promise<voi
 
 /** The manifests are applied at the same time. Their namespaces and kinds come first, and a chart may need them. Their own step reports failures. */
 const awaitKinds = async (ctx: StepContext): Promise<void> => {
-  const objects = await readManifests(ctx.cluster).catch(() => [])
+  const objects = await readManifests(ctx.cluster).catch(fallBackTo([]))
   const needed = objects.filter(({ kind }) => kind === 'Namespace' || kind === 'CustomResourceDefinition')
   const exist = async (client: KubernetesClient): Promise<true | undefined> =>
     (await Promise.all(needed.map((object) => findObject(client, object)))).every(Boolean) || undefined
@@ -161,7 +163,7 @@ export const reconcileCharts: StepWork = {
   run: async (ctx) => {
     await awaitKinds(ctx)
     // The step that removes them reports failures.
-    await prepareRemovals(ctx, { deletes: false }).catch(() => undefined)
+    await prepareRemovals(ctx, { deletes: false }).catch(fallBackTo(undefined))
     const errors: unknown[] = []
     for (const subject of await askApiServer(ctx, (client) => subjectsOf(ctx, client))) {
       ctx.signal?.throwIfAborted()

@@ -4,6 +4,7 @@ import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
+import { discardError, fallBackTo } from '../../../base/trace.js'
 import type { KubernetesTarget } from '../../../client/kubernetes.js'
 import { clip } from '../../../client/kubernetes-error.js'
 import { runProcess } from '../../../machine/process.js'
@@ -48,15 +49,19 @@ const withKubeconfig = async <T>(ctx: StepContext, use: (path: string) => Promis
     return dial(host, port, { timeoutMs: 10_000 })
   }
   const relay = createServer((socket) => {
-    socket.on('error', () => undefined)
+    socket.on('error', fallBackTo(undefined))
     connect()
-      .catch(() => {
+      .catch((error: unknown) => {
+        discardError(error)
         ctx.forgetApi()
         return connect()
       })
       .then(
         (server) => pipeline(socket, server, socket, () => undefined),
-        () => socket.destroy(),
+        (error: unknown) => {
+          discardError(error)
+          socket.destroy()
+        },
       )
   })
   const { target } = await requireApi(ctx)

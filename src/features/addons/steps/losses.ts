@@ -1,4 +1,5 @@
 import { mapFewAtOnce } from '../../../base/few-at-once.js'
+import { discardError } from '../../../base/trace.js'
 import { ApiError, fieldManager, type KubernetesClient, type KubernetesObject } from '../../../client/kubernetes.js'
 import { groupPath } from '../../../client/kubernetes-object.js'
 import type { Cluster } from '../../../model/cluster.js'
@@ -23,6 +24,7 @@ const ownersOf = ({ metadata }: KubernetesObject): Reference[] => (metadata.owne
 /** Another step can delete a kind meanwhile. */
 const ifDeleted = (error: unknown): undefined => {
   if (!(error instanceof ApiError && error.status === 404)) throw error
+  discardError(error)
 }
 
 /** The metadata of all objects in a namespace or in the cluster, and why some kinds could not be listed. */

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { discardError } from '../../../base/trace.js'
 import { ApiError, type KubernetesClient } from '../../../client/kubernetes.js'
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import { declare } from '../../../steps/declare.js'
@@ -29,5 +30,6 @@ export const makeMemberlistKey = async (
   }
   await client.create(secret, options).catch((error: unknown) => {
     if (!(error instanceof ApiError && error.status === 409)) throw error
+    discardError(error)
   })
 }

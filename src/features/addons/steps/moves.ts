@@ -1,3 +1,4 @@
+import { discardError } from '../../../base/trace.js'
 import { ApiError, type KubernetesClient, type KubernetesObject } from '../../../client/kubernetes.js'
 import { isTransient } from '../../../client/kubernetes-error.js'
 import { fullKindOf, nameOf } from '../../../client/kubernetes-object.js'
@@ -101,6 +102,7 @@ export const prepareDeparture = async (
       if ((isUpgrade && !isReplaceable(object)) || (await findObject(client, object))) return
       await applyOverDefaults(client, markedFor(other, object), { manager: managerFor(other), dryRun: true }).catch((error: unknown) => {
         if (!(isUpgrade && error instanceof ApiError && error.status === 404)) throw error
+        discardError(error)
       })
     }
     if (leaving.length > 0) await applyAll(ctx, wanted.objects, attempt, wanted.secrets)

@@ -1,4 +1,5 @@
 import { parseAddress, parsePool, within } from '../../../base/ipv4.js'
+import { discardError } from '../../../base/trace.js'
 import { ApiError, type KubernetesClient } from '../../../client/kubernetes.js'
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import type { Loss } from '../../../model/plan.js'
@@ -26,7 +27,10 @@ const poolsIn = (client: Client): Promise<KubernetesObject[]> =>
   client.list(`/apis/metallb.io/v1beta1/namespaces/${metallbNamespace}/ipaddresspools`).then(
     ({ items }) => items,
     (error: unknown) => {
-      if (error instanceof ApiError && error.status === 404) return []
+      if (error instanceof ApiError && error.status === 404) {
+        discardError(error)
+        return []
+      }
       throw error
     },
   )

@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { reasonOf } from '../../../base/reason.js'
+import { discardError } from '../../../base/trace.js'
 import type { KubernetesClient, KubernetesObject } from '../../../client/kubernetes.js'
 import { nameOf } from '../../../client/kubernetes-object.js'
 import { addonObjects, manifestObjects } from '../../../config/manifest.js'
@@ -64,9 +65,13 @@ export const renderChart = async (ctx: StepContext, chart: Chart, input: ChartIn
     return { objects: objectsOf([{ manifest }], releaseOf(chart)), secrets: input.secrets, hasHooks }
   } catch (error) {
     // The object may be moving here. The real run lacks this flag, so it takes only what was handed over.
-    if (flags.length === 0 && helmSaid(error, /cannot be imported/)) return renderChart(ctx, chart, input, ['--take-ownership'])
+    if (flags.length === 0 && helmSaid(error, /cannot be imported/)) {
+      discardError(error)
+      return renderChart(ctx, chart, input, ['--take-ownership'])
+    }
     // The kinds of the chart do not exist yet, or its step is changing it right now.
     if (!helmSaid(error, /no matches for kind|another operation|still in use/)) throw error
+    discardError(error)
     const offline = [...input.args, '--no-hooks', `--kube-version=${ctx.cluster.kubernetesVersion}`]
     return { objects: await printedBy(ctx, chart, { ...input, verb: 'template', args: offline }), secrets: input.secrets }
   }

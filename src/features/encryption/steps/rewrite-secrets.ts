@@ -1,5 +1,6 @@
 import { mapFewAtOnce } from '../../../base/few-at-once.js'
 import { reasonOf } from '../../../base/reason.js'
+import { discardError } from '../../../base/trace.js'
 import { ApiError } from '../../../client/kubernetes-error.js'
 import { type ApiAccess, askApiServer } from '../../../drain/access.js'
 import { problemError } from '../../../model/problem.js'
@@ -24,6 +25,7 @@ export const rewriteSecrets = async (access: ApiAccess, onProgress: (done: numbe
       // A webhook can answer 404 too.
       const isGone = cause instanceof ApiError && cause.status === 404 && !(await askApiServer(access, (client) => client.find(path)))
       if (!isGone) throw problemError('secret-not-rewritten', { secret: `${namespace}/${name}`, reason: reasonOf(cause) }, { cause })
+      discardError(cause)
     }
     onProgress(++done, items.length)
   })

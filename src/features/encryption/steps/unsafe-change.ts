@@ -1,3 +1,4 @@
+import { fallBackTo } from '../../../base/trace.js'
 import { encryptionFlag } from '../../../config/flag-files.js'
 import { agreedWithin } from '../../../etcd/members.js'
 import type { Machine } from '../../../machine/machine.js'
@@ -73,12 +74,7 @@ export const unsafeEncryption = async (ctx: StepContext, machine: string): Promi
   if (!(await ctx.inService())) return undefined
   const path = partOf(ctx.cluster, 'apiServer').flags[encryptionFlag]
   const seen = await Promise.all(
-    controlPlanes(ctx.cluster).map(({ name }) =>
-      ctx.facts(name).then(
-        (facts) => ({ ...facts, name }),
-        () => undefined,
-      ),
-    ),
+    controlPlanes(ctx.cluster).map(({ name }) => ctx.facts(name).then((facts) => ({ ...facts, name }), fallBackTo(undefined))),
   )
   const planes = seen.flatMap((one) => (one?.reachable ? [one] : []))
   if (path !== usersKeysPath && !planes.some(({ files }) => files[usersKeysPath] !== undefined)) return undefined

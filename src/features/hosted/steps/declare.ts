@@ -1,4 +1,5 @@
 import { sha256 } from '../../../base/sha256.js'
+import { fallBackTo } from '../../../base/trace.js'
 import { until } from '../../../base/until.js'
 import { ApiError, type KubernetesClient } from '../../../client/kubernetes.js'
 import { nodes } from '../../../model/cluster.js'
@@ -48,7 +49,7 @@ export const leadToGuest: StepWork = {
         const { stdout } = await fleet
           .machine(name)
           .sh(question, { timeoutMs: 15_000, allowFailure: true })
-          .catch(() => ({ stdout: '' }))
+          .catch(fallBackTo({ stdout: '' }))
         return stdout.trim() === 'in-place' ? [] : [name]
       }),
     )

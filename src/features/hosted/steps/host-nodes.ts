@@ -1,3 +1,4 @@
+import { fallBackTo } from '../../../base/trace.js'
 import { until } from '../../../base/until.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import type { Machine } from '../../../machine/machine.js'
@@ -28,7 +29,7 @@ const patience = { everyMs: 1000, withinMs: 60_000, passing: isSilence }
 export const onHostNodes = async (ctx: StepContext, names: readonly string[], change: (node: Machine) => Promise<void>): Promise<void> => {
   const { cluster, fleet, api } = hostOf(ctx)
   const mayServe = async (name: string): Promise<boolean> => {
-    const ready = await api(5000).then((client) => client && readyNodes(client).catch(() => undefined))
+    const ready = await api(5000).then((client) => client && readyNodes(client).catch(fallBackTo(undefined)))
     return !ready || ready.has(name)
   }
   const changed = names.map((name) =>

@@ -1,3 +1,4 @@
+import { discardError } from '../../../base/trace.js'
 import { isSilence } from '../../../machine/ssh-errors.js'
 import { nodes } from '../../../model/cluster.js'
 import { problemError } from '../../../model/problem.js'
@@ -25,7 +26,10 @@ const nodesWithout = async (ctx: StepContext): Promise<string[] | undefined> => 
         .sh(question, { timeoutMs: 30_000, allowFailure: true })
         .catch((error: unknown) => {
           // A node that has just failed is still Ready.
-          if (isSilence(error)) return { stdout: '' }
+          if (isSilence(error)) {
+            discardError(error)
+            return { stdout: '' }
+          }
           throw error
         })
       const found = stdout.split('\n')

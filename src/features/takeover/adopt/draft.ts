@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { parse } from 'yaml'
 import { isMapping, type Mapping } from '../../../base/merge.js'
+import { discardError } from '../../../base/trace.js'
 import type { MachineSpec } from '../../../model/cluster.js'
 import type { LiveHost, Survey, SurveyedHost } from '../../../model/survey.js'
 
@@ -48,7 +49,8 @@ export const mappingIn = (text: string | undefined): Mapping | undefined => {
   try {
     const content: unknown = parse(text ?? '', { version: '1.1', uniqueKeys: false, logLevel: 'error' })
     return isMapping(content) ? content : undefined
-  } catch {
+  } catch (error) {
+    discardError(error)
     return undefined
   }
 }

@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises'
 import { hostname, userInfo } from 'node:os'
 import { replaceFile } from '../../../base/atomic-file.js'
+import { discardError } from '../../../base/trace.js'
 import type { Cluster, MachineSpec } from '../../../model/cluster.js'
 import { targetOf } from '../../../operate/access/place.js'
 import { openSession } from '../../../operate/access/session.js'
@@ -29,6 +30,7 @@ export const prepareTakeover = async (found: Cluster, { emit, signal }: VerbOpti
       return { name, address, files: await ownersDigests(fleet.machine(name), machine) }
     } catch (error) {
       if (!isOnlyWorker(machine)) throw error
+      discardError(error)
       return { name, address }
     }
   }

@@ -2,6 +2,7 @@ import { readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { z } from 'zod'
 import { replaceFile } from '../../../base/atomic-file.js'
+import { discardError } from '../../../base/trace.js'
 import type { KubernetesObject } from '../../../client/kubernetes-object.js'
 import { parseRecord, record } from '../../../config/record.js'
 import type { StateDir } from '../../../operate/state/layout.js'
@@ -32,7 +33,7 @@ const pathOf = ({ dir }: Pick<StateDir, 'dir'>): string => join(dir, 'takeover.j
 /** Undefined if there is nothing to take over. Throws the errors of `parseRecord`. */
 export const readTakeover = async (state: Pick<StateDir, 'dir'>): Promise<Takeover | undefined> => {
   const text = await readFile(pathOf(state), 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return undefined
+    if (error.code === 'ENOENT') return discardError(error)
     throw error
   })
   return text === undefined ? undefined : parseRecord(schema, text, pathOf(state))

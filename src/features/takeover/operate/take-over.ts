@@ -3,6 +3,7 @@ import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { replaceFile } from '../../../base/atomic-file.js'
+import { fallBackTo } from '../../../base/trace.js'
 import type { FindHost } from '../../../config/host-addresses.js'
 import { loadClusterFile } from '../../../config/load.js'
 import { labelFault } from '../../../config/rules/names.js'
@@ -129,7 +130,7 @@ const refusedByRules = async (survey: Survey, wishes: Omit<Wishes, 'folders'>): 
 }
 
 const isFreeFor = async ({ path, text }: SideFile): Promise<boolean> =>
-  !existsSync(path) || (await readFile(path, 'utf8').catch(() => undefined)) === text
+  !existsSync(path) || (await readFile(path, 'utf8').catch(fallBackTo(undefined))) === text
 
 /** Adds a number to the name until no file with another content would be replaced. */
 const placeFor = async (

@@ -1,3 +1,4 @@
+import { fallBackTo } from '../../../base/trace.js'
 import { guestScript } from '../../../machine/guest-script.js'
 import { pick } from '../../../machine/ssh-fleet.js'
 import { entryAddresses } from '../../../model/cluster.js'
@@ -35,7 +36,7 @@ interface Balancer {
 const balancersOf = async (ctx: StepContext): Promise<Balancer[]> => {
   const found = [...(ctx.adopted?.machines ?? [])].map(async ([name, files]): Promise<Balancer[]> => {
     const hadKeepalived = files?.[keepalivedConfigPath] !== undefined
-    const facts = await ctx.facts(name).catch(() => undefined)
+    const facts = await ctx.facts(name).catch(fallBackTo(undefined))
     const refused = (reason: string): Problem => problem('balancer-not-replaceable', { reason }, { machine: name })
     if (!facts?.reachable) return hadKeepalived ? [{ name, holds: false, isDone: false, obstacle: refused('it does not respond') }] : []
     const holds = holdsEntry(ctx.cluster, facts)

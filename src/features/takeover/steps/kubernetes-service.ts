@@ -1,4 +1,5 @@
 import { setTimeout } from 'node:timers/promises'
+import { discardError } from '../../../base/trace.js'
 import type { KubernetesClient } from '../../../client/kubernetes.js'
 import { askApiServer } from '../../../drain/access.js'
 import { pick } from '../../../machine/ssh-fleet.js'
@@ -43,7 +44,11 @@ export const withKubernetesService = (start: StepWork, servers: ReadonlyMap<stri
     let isRestarting = true
     let at = 0
     // Another API server may answer. If none does, cluster/objects declares the Service later, or reports why it cannot.
-    const keep = (): Promise<unknown> => keepAddress(ctx, others[at % others.length] as KubernetesClient, machine).catch(() => at++)
+    const keep = (): Promise<unknown> =>
+      keepAddress(ctx, others[at % others.length] as KubernetesClient, machine).catch((error: unknown) => {
+        discardError(error)
+        return at++
+      })
     const watch = async (): Promise<void> => {
       for (; isRestarting; await setTimeout(everyMs)) await keep()
     }

@@ -1,4 +1,5 @@
 import { realClock } from '../../../base/clock.js'
+import { fallBackTo } from '../../../base/trace.js'
 import { until } from '../../../base/until.js'
 import { type ApiAccess, askApiServer, type NodeClient } from '../../../drain/access.js'
 import { problemError } from '../../../model/problem.js'
@@ -58,7 +59,7 @@ const probedAfterMs = ({ spec }: Pod): number => {
 }
 
 const isServed = async ({ endpoint }: Pick<StepContext, 'endpoint'>): Promise<boolean> =>
-  endpoint === undefined || (await endpoint.version({ deadlineMs: 3000 }).catch(() => undefined)) !== undefined
+  endpoint === undefined || (await endpoint.version({ deadlineMs: 3000 }).catch(fallBackTo(undefined))) !== undefined
 
 /**
  * A status can be that of the previous kubelet. So it counts if the pod has become Ready anew, or if the kubelet has renewed its lease and has had

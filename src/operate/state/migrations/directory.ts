@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync, st
 import { join, resolve } from 'node:path'
 import { reasonOf } from '../../../base/reason.js'
 import { sha256 } from '../../../base/sha256.js'
+import { discardError } from '../../../base/trace.js'
 import { labPaths } from '../../../lab/paths.js'
 import { ProblemError, problemError } from '../../../model/problem.js'
 import { lockedBy, parseOwner } from '../../../run/lock-owner.js'
@@ -18,7 +19,8 @@ const textOf = (path: string): string => (existsSync(path) ? readFileSync(path, 
 const namesIn = (dir: string): string[] => {
   try {
     return readdirSync(dir).filter((name) => !name.startsWith('.'))
-  } catch {
+  } catch (error) {
+    discardError(error)
     return []
   }
 }
@@ -27,8 +29,9 @@ const isFirstLayout = (dir: string): boolean => {
   if ([labMark, journal, drills].some((name) => existsSync(join(dir, name)))) return true
   try {
     return hasNoVersion(JSON.parse(textOf(join(dir, 'cluster.json'))))
-  } catch {
+  } catch (error) {
     // A damaged record is reported by the commands that need it.
+    discardError(error)
     return false
   }
 }
@@ -113,5 +116,6 @@ export const migrateState = (root: string, shared?: string, attempts = 10): void
     // Another command migrates at the same time, and was first to move a file.
     if ((cause as NodeJS.ErrnoException).code === 'ENOENT' && attempts > 1) migrateState(root, shared, attempts - 1)
     else throw problemError('state-not-migrated', { path: root, reason: reasonOf(cause) }, { cause })
+    discardError(cause)
   }
 }
