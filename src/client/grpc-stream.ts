@@ -1,8 +1,10 @@
 import { connect, type IncomingHttpHeaders } from 'node:http2'
 import type { Socket } from 'node:net'
 import { reasonOf } from '../base/reason.js'
+import { fallBackTo } from '../base/trace.js'
 import { type CallState, type Endpoint, EndpointAgent } from './connection.js'
 import { EtcdError } from './etcd-error.js'
+import { traceRequest } from './trace-request.js'
 import { TransportError } from './transport.js'
 
 /** Data that the server may send ahead. The default of 64 KiB would limit a transfer to that much for each round trip. */
@@ -20,7 +22,21 @@ export interface StreamOptions {
  * Calls a gRPC method with an empty request, on a connection of its own, and yields the messages of the response as they arrive. etcd's JSON
  * gateway is several times slower for large responses. Throws EtcdError, TransportError, or the reason of the signal.
  */
-export async function* grpcStream(target: Endpoint, method: string, { idleMs, signal }: StreamOptions): AsyncGenerator<Buffer[]> {
+export async function* grpcStream(target: Endpoint, method: string, options: StreamOptions): AsyncGenerator<Buffer[]> {
+  const span = traceRequest(`${target.host}:${target.port}`, 'gRPC', method)
+
+  try {
+    yield* readMessages(target, method, options)
+    span?.end('ok')
+  } catch (error) {
+    span?.fail(error)
+    throw error
+  } finally {
+    span?.end('closed by the reader')
+  }
+}
+
+async function* readMessages(target: Endpoint, method: string, { idleMs, signal }: StreamOptions): AsyncGenerator<Buffer[]> {
   signal?.throwIfAborted()
   const endpoint = `${target.host}:${target.port}`
   const startedMs = performance.now()
@@ -38,7 +54,7 @@ export async function* grpcStream(target: Endpoint, method: string, { idleMs, si
     settings: { initialWindowSize: windowBytes, maxFrameSize: 1 << 20 },
   })
   // The stream reports the same error.
-  session.on('error', () => undefined)
+  session.on('error', fallBackTo(undefined))
   session.once('connect', () => session.destroyed || session.setLocalWindowSize(windowBytes))
   const stream = session.request(
     { ':method': 'POST', ':path': method, 'content-type': 'application/grpc', te: 'trailers' },

@@ -1,3 +1,4 @@
+import { discardError } from '../base/trace.js'
 import { type Field, filterFields, parseFields, unquote } from './fields.js'
 import { filterText, hideData } from './text.js'
 import type { PublicNames } from './tokens.js'
@@ -10,7 +11,8 @@ const stackFrame = /^\s+\S*\/(\w+\.go:\d+)(?: \+0x[\da-f]+)?$/
 const parseJson = (line: string): Field[] | undefined => {
   try {
     return Object.entries(JSON.parse(line))
-  } catch {
+  } catch (error) {
+    discardError(error)
     // A truncated entry. The caller hides it.
     return undefined
   }

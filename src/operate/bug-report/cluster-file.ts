@@ -1,5 +1,6 @@
 import { parse, stringify } from 'yaml'
 import { z } from 'zod'
+import { discardError } from '../../base/trace.js'
 import { fieldTable } from '../../config/fields.js'
 import type { FieldPath } from '../../config/finding.js'
 import { wireSchema } from '../../config/v1alpha1.js'
@@ -86,7 +87,8 @@ export const filterClusterFile = (text: string): string => {
   let file: unknown
   try {
     file = parse(text, { merge: true, logLevel: 'error' })
-  } catch {
+  } catch (error) {
+    discardError(error)
     // The error quotes the file. The report lists its position, from the attempt to load the file.
     return outlineFile(text)
   }

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { text as textOf } from 'node:stream/consumers'
 import { gzipSync } from 'node:zlib'
 import { replaceFile } from '../../base/atomic-file.js'
+import { discardError } from '../../base/trace.js'
 import { tarEnd, tarText } from '../../bundle/tar-write.js'
 import { toYaml } from '../../config/to-yaml.js'
 import type { PublicNames } from '../../log-filter/tokens.js'
@@ -40,7 +41,8 @@ const lastEvents = async (path: string): Promise<unknown[]> => {
   return lines.map((line) => {
     try {
       return JSON.parse(line)
-    } catch {
+    } catch (error) {
+      discardError(error)
       // A line that a power failure has cut.
       return line
     }
@@ -80,7 +82,7 @@ const readTrace = async (): Promise<string | undefined> => {
   try {
     return await readFile(join(stateRoot(), 'debug.log'), 'utf8')
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return discardError(error)
     throw error
   }
 }

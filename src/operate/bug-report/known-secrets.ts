@@ -1,3 +1,4 @@
+import { discardError } from '../../base/trace.js'
 import { readSecret } from '../../config/secret.js'
 import { hidden } from '../../log-filter/tokens.js'
 import type { SecretSource } from '../../model/settings/kinds.js'
@@ -15,7 +16,8 @@ export const readKnownSecrets = (value: unknown): string[] => {
 
   try {
     return readSecret(value, '').split('\n')
-  } catch {
+  } catch (error) {
+    discardError(error)
     // A report needs no password, and the filters do not depend on this list.
     return []
   }

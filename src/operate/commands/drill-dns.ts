@@ -1,4 +1,5 @@
 import { reasonOf } from '../../base/reason.js'
+import { fallBackTo } from '../../base/trace.js'
 import { isLeaving } from '../../drain/pods.js'
 import { controlPlanes } from '../../model/cluster.js'
 import { prefersDnsOnWorkers } from '../../render/coredns-scheduling.js'
@@ -14,7 +15,7 @@ export interface DnsPlacement {
 export const trackDnsPlacement = async (ctx: RebalanceContext, listDnsNodes: () => Promise<string[]>): Promise<DnsPlacement> => {
   const { cluster, emit } = ctx
   // If the API is down, the checks before the drill report it.
-  const dnsNodes = await listDnsNodes().catch((): string[] => [])
+  const dnsNodes: string[] = await listDnsNodes().catch(fallBackTo<string[]>([]))
   const isOnControlPlane = controlPlanes(cluster).some(({ name }) => dnsNodes.includes(name))
 
   const restore = async (signal: AbortSignal): Promise<void> => {
