@@ -38,6 +38,10 @@ export const joinAdditions = (correction: readonly string[]): string[] => {
 export const firstConfirm = (command: string, outcome: string, otherwise: string): string =>
   `# First confirm that \`${command}\` ${outcome}. Otherwise ${otherwise}.`
 
+/** Begins a correction that would override a value from a file that doctor was not given. */
+export const confirmNotInherited = (command: string): string =>
+  firstConfirm(command, 'shows no better value that applies here', 'keep that value')
+
 /** One edit of a correction. With `Remove from`, `lines` has the words. */
 export interface Step extends Located {
   verb: 'Add after' | 'Add before' | 'Replace' | 'Remove' | 'Remove from'

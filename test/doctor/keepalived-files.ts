@@ -56,10 +56,11 @@ export const pairOf = (parts: Parts, holder: readonly string[] = []): [string, s
 export const findingsOfPair = ([first, second]: readonly [string, string]): Finding[] =>
   findingsIn({ 'lb-1': { 'lb-1/keepalived.conf': first }, 'lb-2': { 'lb-2/keepalived.conf': second } })
 
-/** Both files with all their corrections. */
+/** Both files with all their corrections, and with the port that the user has to fill in. */
 export const correctedPair = (pair: readonly [string, string], order = (findings: Finding[]) => findings): [string, string] => {
   const of = (host: string) => order(findingsOfPair(pair)).flatMap((one) => (one.host === host ? [one.correction] : []))
-  return [corrected(pair[0], ...of('lb-1')), corrected(pair[1], ...of('lb-2'))]
+  const correct = (text: string, host: string): string => corrected(text, ...of(host)).replaceAll(':PORT/', ':6443/')
+  return [correct(pair[0], 'lb-1'), correct(pair[1], 'lb-2')]
 }
 
 /** One mistake each. bench/consequences/keepalived.ts runs them with the real keepalived. */

@@ -21,7 +21,7 @@ const repaired = careless
   .replace('  inter 10s', '')
   .replace(
     'backend apiservers\n  o',
-    'backend apiservers\n  timeout server 1h\n  default-server inter 2s fastinter 500ms downinter 1s fall 2 rise 2\n  option redispatch 1\n  o',
+    'backend apiservers\n  default-server inter 2s fastinter 500ms downinter 1s fall 2\n  option redispatch 1\n  o',
   )
 
 describe.each([[['git', 'apply']], [['patch', '-p1', '--fuzz=0']]])('%j', ([program, ...args]) => {

@@ -21,6 +21,17 @@ const urlLists = /^(listen-(peer|client|metrics)|initial-advertise-peer|advertis
 const numbers = /^(heartbeat-interval|election-timeout|snapshot-count|quota-backend-bytes|max-(snapshots|wals|request-bytes|txn-ops))$/
 const withoutZeros = (text: string): string => text.replace(/(?<=[./])0+(?=\d)/g, '')
 
+/** The defaults of etcd, but only in place of a value that is unsuitable. */
+const repairTiming = (heartbeatMs: number, electionMs: number): Record<string, string> => {
+  const keepsHeartbeat = heartbeatMs > 0 && heartbeatMs < 100
+  const keepsElection = electionMs >= 500 && electionMs <= 3000
+
+  return {
+    'heartbeat-interval': String(keepsHeartbeat ? heartbeatMs : 100),
+    'election-timeout': String(keepsElection ? electionMs : 1000),
+  }
+}
+
 /** What is wrong with one URL, and the right one. */
 const faultOf = (text: string, name: string): [fault: string, right: string] | undefined => {
   if (/^unixs?:/.test(text)) return undefined
@@ -117,7 +128,7 @@ function* combinationMistakes(member: Member): Iterable<Mistake> {
     yield stops(
       timing,
       `election-timeout is ${electionMs} ms, but must be between five times heartbeat-interval and 50000 ms.`,
-      ...setFlags(member, timing, { 'heartbeat-interval': '100', 'election-timeout': '1000' }),
+      ...setFlags(member, timing, repairTiming(heartbeatMs, electionMs)),
     )
 }
 

@@ -130,7 +130,8 @@ be about ten times the round trip between members, and the default of 1000 ms fi
     for (const member of membersOf(site)) {
       const setting = member.flags.get('election-timeout')
       const electionMs = Number(setting?.value)
-      const span = etcdElectionMs({ etcd: { electionMs, heartbeatMs: Number(valueIn(member, 'heartbeat-interval') ?? 100) } })
+      const heartbeatMs = Number(valueIn(member, 'heartbeat-interval') ?? 100)
+      const span = etcdElectionMs({ etcd: { electionMs, heartbeatMs } })
       if (!setting || !(span.highMs > seriousOutageMs / 2) || electionMs > 50_000) continue
       yield {
         ...placeOfSetting(setting),
@@ -143,7 +144,10 @@ be about ten times the round trip between members, and the default of 1000 ms fi
             'between all members stays below 100 ms, and then change all of them',
             'they elect a leader again and again',
           ),
-          ...setFlags(member, setting, { 'heartbeat-interval': '100', 'election-timeout': '1000' }),
+          ...setFlags(member, setting, {
+            'heartbeat-interval': String(heartbeatMs > 0 ? Math.min(heartbeatMs, 100) : 100),
+            'election-timeout': '1000',
+          }),
         ],
       }
     }

@@ -20,6 +20,12 @@ const openingOf = (block: Block): Line | undefined => {
   return codeOf(block, 1) === '{' ? { ...block, line: block.line + 1 } : undefined
 }
 
+/** The limits that the current values exceed. A value that a variable hides exceeds none. */
+export const findExceededLimits = (
+  limits: Readonly<Record<string, number>>,
+  current: Readonly<Record<string, number | undefined>>,
+): Record<string, number> => Object.fromEntries(Object.entries(limits).filter(([keyword, limit]) => (current[keyword] ?? 0) > limit))
+
 /** Builds the lines of a correction for a finding at `home`. Where an edit of whole lines would change more, it is advice in words. */
 export const editsAt = (home: Located) => {
   const edits = editsOf(home)

@@ -1,10 +1,11 @@
 import { span } from '../../model/span.js'
+import type { Located } from '../correction.js'
 import { seriousOutageMs, spanText } from '../finding.js'
 import { type AnonymousRefusal, anonymousRefusalOf, confirmReadyz } from '../kubernetes/anonymous.js'
 import type { Rule, Site } from '../program.js'
 import { at, nameOfKubernetes } from './balancers.js'
 import { allOf, type Block, lastOf, numberOf } from './blocks.js'
-import { editsAt } from './edits.js'
+import { editsAt, findExceededLimits } from './edits.js'
 import { keepalivedReader } from './reader.js'
 
 /** The `virtual_server` blocks for the API. */
@@ -28,17 +29,63 @@ const checkOf = ({ children }: Block): Block | undefined => children.find(({ wor
 
 const quickRetry = { connect_timeout: 2, retry: 1, delay_before_retry: 1 }
 
-const readinessCheck = (refusal: AnonymousRefusal | undefined): string[] => [
+/** The settings that apply to the check of a server. NaN if a variable hides one. */
+const readTiming = (service: Block, server: Block): typeof quickRetry & { delay_loop: number } => {
+  const check = checkOf(server)
+  const isTcp = check?.words[0] === 'TCP_CHECK'
+  const lines = [...service.children, ...server.children, ...(check?.children ?? [])]
+  const read = (keyword: string, absent: number): number => numberOf(lines, keyword, absent) ?? Number.NaN
+
+  return {
+    delay_loop: read('delay_loop', 60),
+    connect_timeout: read('connect_timeout', 5),
+    retry: read('retry', isTcp ? 1 : read('nb_get_retry', 1)),
+    delay_before_retry: read('delay_before_retry', isTcp ? 1 : 3),
+  }
+}
+
+const speedUpChecks = (home: Located, service: Block, servers: readonly Block[]): string[] => {
+  const edits = editsAt(home)
+  const lowerDelay = (block: Block, absent: number): string[] =>
+    edits.set(block, findExceededLimits({ delay_loop: 2 }, { delay_loop: numberOf(block.children, 'delay_loop', absent) }))
+
+  const serverEdits = servers.flatMap((server) => {
+    const check = checkOf(server)
+    if (!check) return []
+
+    const lowered = findExceededLimits(quickRetry, readTiming(service, server))
+    return [...lowerDelay(server, 0), ...lowerDelay(check, 0), ...edits.set(check, lowered)]
+  })
+  return [...lowerDelay(service, 60), ...serverEdits]
+}
+
+/** The check goes to another port or address than the traffic, for example to a proxy. */
+const isCheckedElsewhere = (server: Block): boolean => {
+  const [, address, port] = server.words
+  const lines = checkOf(server)?.children ?? []
+  const checkedAddress = lastOf(lines, 'connect_ip')?.words[1] ?? address
+  const checkedPort = lastOf(lines, 'connect_port')?.words[1] ?? port
+
+  return checkedAddress !== address || checkedPort !== port
+}
+
+const formatQuickRetry = (current: readonly Record<string, number>[]): string[] =>
+  Object.entries(quickRetry).map(([keyword, limit]) => {
+    const lower = current.flatMap((timing) => timing[keyword] ?? []).filter((value) => value < limit)
+    return `  ${keyword} ${Math.min(limit, ...lower)}`
+  })
+
+const readinessCheck = (service: Block, servers: readonly Block[], refusal: AnonymousRefusal | undefined): string[] => [
   refusal
     ? `# ${refusal.reason}. First confirm that \`keepalived --version\` is 2.2 or later: if it ignores the second status, these lines stop the API. They notice a server that hangs. To notice the loss of etcd too, afterwards allow anonymous requests for /readyz in the AuthenticationConfiguration of the API servers.`
     : confirmReadyz('keepalived/no-readiness'),
-  '# In each real_server, instead of its check:',
+  `# In each real_server that sends no request, ${servers.some(isCheckedElsewhere) ? 'before' : 'instead of'} its check:`,
   'SSL_GET {',
   '  url {',
   '    path /readyz',
   `    status_code ${refusal ? '200 401' : '200'}`,
   '  }',
-  ...Object.entries(quickRetry).map(([keyword, value]) => `  ${keyword} ${value}`),
+  ...formatQuickRetry(servers.map((server) => readTiming(service, server))),
   '}',
 ]
 
@@ -75,7 +122,7 @@ const noReadiness: Rule = {
     'then allow /readyz under `anonymous.conditions` of an AuthenticationConfiguration, which replaces the flag. If flags, names or ports ' +
     'show such a cluster, TCP_CHECK is only a warning.',
   *check(site) {
-    for (const { servers, partial, isTemplate } of servicesOf(site)) {
+    for (const { service, servers, partial, isTemplate } of servicesOf(site)) {
       const server = servers.find((one) => [undefined, 'TCP_CHECK', 'PING_CHECK'].includes(checkOf(one)?.words[0]))
       if (!server || partial || (servers.length < 2 && !isTemplate)) continue
       const check = checkOf(server)
@@ -89,7 +136,7 @@ const noReadiness: Rule = {
           span: 'until repaired',
         })),
         severity: refusal && check?.words[0] === 'TCP_CHECK' ? 'warning' : undefined,
-        correction: readinessCheck(refusal),
+        correction: readinessCheck(service, servers, refusal),
       }
     }
   },
@@ -106,24 +153,18 @@ const slowServerCheck: Rule = {
       const [server] = servers
       const check = server && checkOf(server)
       if (!check || servers.length < 2 || !/^(TCP_CHECK|HTTP_GET|SSL_GET)$/.test(check.words[0] ?? '')) continue
-      const isTcp = check.words[0] === 'TCP_CHECK'
-      const lines = [...service.children, ...server.children, ...check.children]
-      const value = (keyword: string, absent: number): number => numberOf(lines, keyword, absent) ?? Number.NaN
-      const retries = value('retry', isTcp ? 1 : value('nb_get_retry', 1))
-      const attempts = (retries + 1) * value('connect_timeout', 5) + retries * value('delay_before_retry', isTcp ? 1 : 3)
-      const outage = span(attempts * 1000, (attempts + value('delay_loop', 60)) * 1000, `${retries + 1} checks without an answer`)
+      const timing = readTiming(service, server)
+      const retries = timing.retry
+      const attempts = (retries + 1) * timing.connect_timeout + retries * timing.delay_before_retry
+      const outage = span(attempts * 1000, (attempts + timing.delay_loop) * 1000, `${retries + 1} checks without an answer`)
       if (!(outage.highMs >= seriousOutageMs)) continue
       const home = at(lastOf(service.children, 'delay_loop') ?? service)
-      const edits = editsAt(home)
       yield {
         ...home,
-        message: `An API server is checked every ${value('delay_loop', 60)} s, and ${retries + 1} attempts must fail.`,
+        message: `An API server is checked every ${timing.delay_loop} s, and ${retries + 1} attempts must fail.`,
         consequence: `If a control plane fails, its share of the new connections fails for ${spanText(outage)}.`,
         outages: [{ fault: 'control-plane-power', span: outage }],
-        correction: [
-          ...edits.set(service, { delay_loop: 2 }),
-          ...servers.flatMap((one) => checkOf(one) ?? []).flatMap((own) => edits.set(own, quickRetry)),
-        ],
+        correction: speedUpChecks(home, service, servers),
       }
     }
   },

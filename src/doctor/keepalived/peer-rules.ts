@@ -23,9 +23,11 @@ const hasPlainAddresses = ({ instance }: Balancer): boolean => instance.addresse
 /** Why `one` rejects the adverts of `other`. */
 function* differences(one: Balancer, other: Balancer): Iterable<Difference> {
   const [a, b, name] = [one.instance, other.instance, otherName(other)]
-  const set = (keyword: string, value: number): string[] => [
+  const set = (keyword: string, value: number, betterValue = value): string[] => [
     `# First compare \`grep -r ${keyword} /etc/keepalived\` on all balancers of this address, and give all of them one value.`,
-    ...editsAt(lineOf(one, keyword)).set(a.block, { [keyword]: value }),
+    ...(betterValue === value
+      ? editsAt(lineOf(one, keyword)).set(a.block, { [keyword]: value })
+      : [`# On ${name}, set:`, `${keyword} ${betterValue}`]),
   ]
   if (a.routerId !== undefined && b.routerId !== undefined && a.routerId !== b.routerId)
     yield {
@@ -37,7 +39,7 @@ function* differences(one: Balancer, other: Balancer): Iterable<Difference> {
     yield {
       ...lineOf(one, 'version'),
       message: `The VRRP version is ${a.version} here and ${b.version} on ${name}.`,
-      correction: set('version', b.version),
+      correction: set('version', b.version, Math.max(a.version, b.version)),
     }
   else if (a.authentication !== undefined && b.authentication !== undefined && a.authentication !== b.authentication)
     yield {
@@ -50,7 +52,7 @@ function* differences(one: Balancer, other: Balancer): Iterable<Difference> {
     yield {
       ...lineOf(one, 'advert_int'),
       message: `Adverts are ${a.advertMs / 1000} s apart here and ${b.advertMs / 1000} s on ${name}; VRRP version 2 rejects that.`,
-      correction: set('advert_int', b.advertMs / 1000),
+      correction: set('advert_int', b.advertMs / 1000, Math.min(a.advertMs, b.advertMs) / 1000),
     }
   if (hasPlainAddresses(one) && hasPlainAddresses(other) && addressesOf(one) !== addressesOf(other))
     yield {

@@ -37,7 +37,7 @@ const takesBack: Rule = {
         correction: [
           ...(arePeersReady ? [] : [test]),
           ...beforeRelyingOn(site, balancer, home, weighted),
-          ...withoutWeights(balancer, home),
+          ...withoutWeights(balancer, home, weighted),
           ...editsAt(home).set(instance.block, {
             ...(lastOf(lines, 'state') && { state: 'BACKUP' }),
             ...(instance.priority === 255 && { priority: 254 }),

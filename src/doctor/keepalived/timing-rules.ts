@@ -5,7 +5,7 @@ import { seriousOutageMs, spanText } from '../finding.js'
 import type { Rule } from '../program.js'
 import { apiBalancersOf, at, type Balancer, isDown, lineOf, takeoverTimesOf } from './balancers.js'
 import { lastOf } from './blocks.js'
-import { beforeRelyingOn, withoutWeights } from './check-corrections.js'
+import { beforeRelyingOn, speedUpScript, withoutWeights } from './check-corrections.js'
 import type { Definition } from './checks.js'
 import { editsAt } from './edits.js'
 import { checksOf } from './tracking-rules.js'
@@ -51,8 +51,8 @@ const slowDetection: Rule = {
         outages: [{ fault: 'proxy-stop', span: stopped }, ...(hanging ? [{ fault: 'proxy-freeze', span: hanging }] : [])],
         correction: [
           ...beforeRelyingOn(site, balancer, home, check),
-          ...editsAt(home).set(check.block, { interval: 2, timeout: 1, fall: 2 }),
-          ...withoutWeights(balancer, home),
+          ...speedUpScript(home, check, { timeout: 1 }),
+          ...withoutWeights(balancer, home, check),
         ],
       }
     }

@@ -2,7 +2,7 @@ import type { Mistake } from '../finding.js'
 import type { Rule } from '../program.js'
 import { apiBalancersOf, at, type Balancer, isDown, lineOf, nameOfKubernetes } from './balancers.js'
 import { allOf, lastOf } from './blocks.js'
-import { addRequest, beforeRelyingOn, replaceByRequest, track, withoutWeights } from './check-corrections.js'
+import { addRequest, beforeRelyingOn, replaceByRequest, track, tuneNewScript, withoutWeights } from './check-corrections.js'
 import type { Definition, Tracked } from './checks.js'
 import { editsAt } from './edits.js'
 
@@ -38,14 +38,14 @@ const noTracking: Rule = {
         ...(unused || balancer.isKnownAsApi || nameOfKubernetes.test(balancer.file.path) ? {} : { outages: [] }),
         correction: isUsable
           ? [
-              ...(unused.kind === 'process' ? replaceByRequest(balancer, home, unused) : beforeRelyingOn(site, balancer, home, unused)),
-              ...editsAt(home).set(unused.block, {
-                ...(unused.kind !== 'process' && { interval: 2, fall: 2 }),
-                ...(unused.weight !== 0 && { weight: 0 }),
-              }),
+              ...(unused.kind === 'process'
+                ? replaceByRequest(site, balancer, home, unused)
+                : beforeRelyingOn(site, balancer, home, unused)),
+              ...(unused.kind === 'process' ? [] : tuneNewScript(home, unused)),
+              ...(unused.weight === 0 ? [] : editsAt(home).set(unused.block, { weight: 0 })),
               ...track(balancer, home, unused.name),
             ]
-          : addRequest(balancer, home),
+          : addRequest(site, balancer, home),
       }
     }
   },
@@ -75,7 +75,7 @@ const ownerPriority: Rule = {
         correction: [
           ...beforeRelyingOn(site, balancer, home, dropped),
           ...editsAt(home).set(balancer.instance.block, { priority: 254 }),
-          ...withoutWeights(balancer, home),
+          ...withoutWeights(balancer, home, dropped),
         ],
       }
     }
@@ -158,7 +158,8 @@ const processCheck: Rule = {
         message: `The check ${first.name} sends no request, so it succeeds while the proxy hangs.`,
         consequence: `If the proxy on ${balancer.name} hangs while it holds the virtual IP, ${isDown(balancer)} until somebody logs in.`,
         outages: balancer.isKnownAsApi ? [{ fault: 'proxy-freeze', span: 'until repaired' }] : [],
-        correction: first.block.words[0] === 'vrrp_script' ? replaceByRequest(balancer, home, first) : addRequest(balancer, home),
+        correction:
+          first.block.words[0] === 'vrrp_script' ? replaceByRequest(site, balancer, home, first) : addRequest(site, balancer, home, first),
       }
     }
   },

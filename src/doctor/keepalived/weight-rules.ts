@@ -24,7 +24,7 @@ const withoutWeight = (site: Site, balancer: Balancer) => {
   const [check] = checksOf(balancer)
   const entry = balancer.instance.tracked.find(({ entry }) => entry.words[1] === 'weight')?.entry
   const home = at(entry ?? lastOf(check?.block.children ?? [], 'weight') ?? balancer.instance.block)
-  return { ...home, correction: [...beforeRelyingOn(site, balancer, home, check), ...withoutWeights(balancer, home)] }
+  return { ...home, correction: [...beforeRelyingOn(site, balancer, home, check), ...withoutWeights(balancer, home, check)] }
 }
 
 /** A script that is not given may stop keepalived itself, as those of many guides do. */

@@ -153,6 +153,19 @@ const secondsOf = (value: string | undefined): number => {
   return Number(minutes) * 60 + Number(seconds)
 }
 
+/** Keeps the lease, and shortens only what does not fit into it. Undefined if that is impossible. */
+const fitIntoLease = (lease: number, renew: number, retry: number): Record<string, string> | undefined => {
+  const fittingRenew = lease <= renew ? Math.floor((lease * 2) / 3) : renew
+  if (fittingRenew < 1) return undefined
+
+  const flags: Record<string, string> = {}
+  if (fittingRenew !== renew) flags['leader-elect-renew-deadline'] = `${fittingRenew}s`
+
+  const assumedRetry = Number.isNaN(retry) ? 2 : retry
+  if (fittingRenew <= 1.2 * assumedRetry) flags['leader-elect-retry-period'] = `${Math.min(2, fittingRenew / 2)}s`
+  return flags
+}
+
 const leaderElection: Rule = {
   id: 'kubernetes/leader-election',
   title: 'The election of controller-manager or scheduler is off or invalid',
@@ -185,7 +198,7 @@ last longer than the renew deadline, and that longer than 1.2 retry periods.`,
               : `The renew deadline of ${renew} s is too short for a retry period of ${retry} s.`,
           consequence: `${start.program} exits at its start.`,
           harm: 'cannot-start',
-          correction: setFlags(start, setting, usual),
+          correction: setFlags(start, setting, fitIntoLease(lease, renew, retry) ?? usual),
         }
     }
   },

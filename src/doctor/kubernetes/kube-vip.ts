@@ -23,12 +23,15 @@ vip_leaseduration, the time depends on the version of kube-vip and can be 15 s; 
       const [durationMs, retryMs] = [Number(lease?.value ?? 15) * 1000, Number(environment.get('vip_retryperiod')?.value ?? 2) * 1000]
       const span = leaseTakeoverMs({ lease: { durationMs, retryMs } })
       if (!(span.highMs >= seriousOutageMs)) continue
+
+      // The deadline must exceed the retry period, so 2 s is the only valid one below 3 s.
+      const renewSeconds = environment.get('vip_renewdeadline')?.value === '2' ? 2 : 3
       yield {
         ...placeOfSetting(lease ?? container),
         message: lease ? `The lease lasts ${lease.value} s.` : 'The lease has its default, which is 15 s in some versions.',
         consequence: `If the holder of the virtual IP fails, the API ${lease ? 'is' : 'can be'} down for ${spanText(span)}.`,
         outages: lease && [{ fault: 'holder-power', span }],
-        correction: Object.entries({ vip_leaseduration: 5, vip_renewdeadline: 3, vip_retryperiod: 1 }).map(
+        correction: Object.entries({ vip_leaseduration: 5, vip_renewdeadline: renewSeconds, vip_retryperiod: 1 }).map(
           ([name, value]) => `- { name: ${name}, value: "${value}" }`,
         ),
       }

@@ -1,5 +1,5 @@
 import { connectWaitMs } from '../../config/outage/api-server.js'
-import { editsOf, type Located } from '../correction.js'
+import { confirmNotInherited, editsOf, type Located } from '../correction.js'
 import { type Mistake, spanText } from '../finding.js'
 import { isLoopback } from '../formats/url.js'
 import type { Rule, Site, SourceFile } from '../program.js'
@@ -34,6 +34,12 @@ const withSetting = (home: Located, { server }: ServedRoute, name: string, value
   return own ? editsOf(home).replace(own, line) : editsOf(home).addAfter(anchor, line)
 }
 
+const withTimeout = (home: Located, route: ServedRoute, name: string, value: string): string[] => {
+  const edits = withSetting(home, route, name, value)
+  const mayOverride = route.mayInherit && !settingOf(route, name)
+  return mayOverride ? [confirmNotInherited(`nginx -T | grep ${name}`), ...edits] : edits
+}
+
 const hasSeveral = ({ summary }: Route): boolean => summary.servers.length > 1 || !summary.listsAllServers
 
 /** A proxy with one server on another machine is told to add more. */
@@ -63,7 +69,7 @@ const idle = idleRules.map((rule) =>
         ? `proxy_timeout closes a connection to the API that is idle for ${seconds(route.summary.idleMs)}.`
         : `The idle timeout, proxy_timeout, has its default of 10 minutes${unless(route)}.`,
       ...verdict,
-      correction: withSetting(home, route, 'proxy_timeout', '1h'),
+      correction: withTimeout(home, route, 'proxy_timeout', '1h'),
     }
   }),
 )
@@ -86,7 +92,7 @@ const connectTimeout = serverRule(
       message: line ? `proxy_connect_timeout is ${seconds(connectMs)}.` : `proxy_connect_timeout has its default of 60 s${unless(route)}.`,
       consequence: `If a control plane loses power, each connection that is sent there hangs for ${spanText(wait)}.`,
       outages: (!line && route.mayInherit) || !hasSeveral(route) ? [] : [{ fault: 'control-plane-power', span: wait }],
-      correction: withSetting(home, route, 'proxy_connect_timeout', '1s'),
+      correction: withTimeout(home, route, 'proxy_connect_timeout', '1s'),
     }
   },
 )

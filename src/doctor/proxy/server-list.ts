@@ -165,8 +165,11 @@ const portTaken = (kind: ProxyKind): Rule =>
         harm: 'cannot-start',
         correction: [
           firstConfirm('ss -Hltn sport = :8443', 'prints nothing there', 'choose another port'),
-          ...editsOf(listener).replace(listener, kind.program === 'haproxy' ? 'bind :8443' : 'listen 8443;'),
-          '# Then use port 8443 in controlPlaneEndpoint and in all kubeconfigs.',
+          ...editsOf(listener).replace(
+            listener,
+            kind.program === 'haproxy' ? `bind :8443${listener.options ?? ''}` : `listen 8443${listener.options ?? ''};`,
+          ),
+          '# Then use port 8443 in controlPlaneEndpoint, in all kubeconfigs, and in every health check of the proxy.',
         ],
       }
     },

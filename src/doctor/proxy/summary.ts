@@ -59,7 +59,7 @@ export interface ApiProxy {
   /** Path of haproxy's first `stats socket` in the file system. */
   statsSocket?: string
   /** A URL that the proxy answers itself (`monitor-uri`), whatever the state of the API servers. */
-  monitor?: { address: string; port: number; path: string }
+  monitor?: { address: string; port: number; path: string } | undefined
 }
 
 /** For the member `options`. */

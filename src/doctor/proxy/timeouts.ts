@@ -10,7 +10,7 @@ export const seconds = (ms: number): string => {
 export const clientPing = { readIdleMs: 30_000, pingMs: 15_000 }
 
 /** The API server ends a watch after at most twice its --min-request-timeout of 30 minutes. */
-const longestWatchMs = 3_600_000
+export const longestWatchMs = 3_600_000
 
 /** From this connect timeout on, a client gives up before the proxy tries another server: client-go waits 30 s for a connection. */
 export const longConnectMs = 30_000

@@ -44,12 +44,13 @@ purpose when they lose their lease. Other machines hide the loss, until the last
       const restart = listOf(config, 'Restart').at(-1)
       if (!start || isDropIn || !clusterPrograms.includes(start.program) || (restart && !/^(no|on-success)$/.test(restart.value))) continue
       const home = placeOf((restart ?? start).file, (restart ?? start).line)
+      const policy = restart?.value === 'on-success' ? 'always' : 'on-failure'
       const pause = listOf(config, 'RestartSec').length > 0 ? [] : ['RestartSec=1']
       yield {
         ...home,
         message: `systemd does not restart ${start.program} after a failure.`,
         consequence: `If ${start.program} crashes, it stays down on this machine until somebody logs in.`,
-        correction: editsOf(home)[restart ? 'replace' : 'addBefore'](home, 'Restart=on-failure', ...pause),
+        correction: editsOf(home)[restart ? 'replace' : 'addBefore'](home, `Restart=${policy}`, ...pause),
       }
     }
   },

@@ -3,8 +3,8 @@ import { type AnonymousRefusal, anonymousRefusalOf, confirmReadyz } from '../../
 import type { Site } from '../../program.js'
 import type { ApiBackend } from '../api-backends.js'
 import { ancestry, type Line, type Section } from '../config.js'
-import { selectsCheck } from '../health-check.js'
-import { serversOf } from '../servers.js'
+import { healthCheckOf, selectsCheck } from '../health-check.js'
+import { type Server, serversOf } from '../servers.js'
 import { withoutOptions } from './backend-rule.js'
 
 /** Why the servers of a backend refuse an anonymous request for a path. A check that expects status 401 also shows it. */
@@ -32,15 +32,29 @@ const preparation = (refusal: AnonymousRefusal, offersCertificate: boolean): str
 const isRequest = ({ words }: Line): boolean =>
   (words[0] === 'option' && words[1] === 'httpchk') || (words[0] === 'http-check' && words[1] === 'send')
 
+const isCheckedElsewhere = (section: Section, server: Server): boolean => {
+  const needsCheckPort = server.portText === undefined && server.options.has('port')
+  return needsCheckPort || healthCheckOf(section, server)?.isDirect === false
+}
+
+const verifiesCertificate = ({ options }: Server): boolean => options.has('ca-file') && options.get('verify')?.value !== 'none'
+
 /** Replaces the check of a section with a request for /readyz. It keeps the credentials that the check has. */
 export const askReadyz = (home: Located, section: Section, refusal: AnonymousRefusal | undefined): string[] => {
+  const indirect = serversOf(section).find((server) => isCheckedElsewhere(section, server))
+  if (indirect) return [`# Give every server a check of its readiness. Keep the port and address at which ${indirect.name} is checked.`]
+
   const edits = editsOf(home)
   const all = (option: string): boolean => serversOf(section).every(({ options }) => options.has(option))
   const token = ancestry(section)
     .flatMap(({ lines }) => lines)
     .findLast((line) => isRequest(line) && /authorization/i.test(line.words.join(' ')))
-  const tls = `default-server check check-ssl${all('ca-file') ? '' : ' verify none'}`
+
+  // `verify none` as a default would also apply to the servers that are verified now.
+  const verified = serversOf(section).find(verifiesCertificate)
+  const tls = `default-server check check-ssl${verified || all('ca-file') ? '' : ' verify none'}`
   const cleanUp = [
+    ...(verified && !all('ca-file') ? [`# Give every server the ca-file of ${verified.name}. Otherwise haproxy does not start.`] : []),
     ...section.lines
       .filter((line) => (selectsCheck(line.words) || /^(http|tcp)-check$/.test(line.words[0] ?? '')) && !(token && isRequest(line)))
       .flatMap(edits.remove),

@@ -5,7 +5,7 @@ import { ruleForEach } from '../../proxy/rule.js'
 import { type ApiBackend, apiBackendsOf } from '../api-backends.js'
 import { ownLines, type Section } from '../config.js'
 import { haproxyReader } from '../parse.js'
-import { optionsOn } from '../servers.js'
+import { optionsOn, type ServerOption } from '../servers.js'
 
 export const certainBackends = (site: Site): { file: SourceFile; backend: ApiBackend }[] =>
   site.read(haproxyReader).flatMap(({ file, config }) =>
@@ -25,9 +25,14 @@ export const withSetting = (home: Located, section: Section, keyword: string, va
 }
 
 /** Removes options from the servers of a section, so that a `default-server` at its top decides them. */
-export const withoutOptions = (home: Located, { lines }: Pick<Section, 'lines'>, names: readonly string[]): string[] =>
+export const withoutOptions = (
+  home: Located,
+  { lines }: Pick<Section, 'lines'>,
+  names: readonly string[],
+  shouldRemove: (option: ServerOption) => boolean = () => true,
+): string[] =>
   lines.flatMap((line) => {
-    const found = optionsOn(line).filter(({ name }) => names.includes(name))
+    const found = optionsOn(line).filter((option) => names.includes(option.name) && shouldRemove(option))
     const written = found.map(({ index, value }) => line.raw.slice(index, index + (value === undefined ? 1 : 2)).join(' '))
     return written.length > 0 ? editsOf(home).removeWords(line, written) : []
   })

@@ -1,6 +1,6 @@
 import { backendDetectMs, backendFailedMs, connectWaitMs, keptConnectionMs } from '../../../config/outage/api-server.js'
 import type { Span } from '../../../model/span.js'
-import { editsOf } from '../../correction.js'
+import { confirmNotInherited, editsOf } from '../../correction.js'
 import { seriousOutageMs, spanText } from '../../finding.js'
 import { clientPing, longConnectMs, seconds } from '../../proxy/timeouts.js'
 import type { ApiBackend } from '../api-backends.js'
@@ -8,6 +8,7 @@ import { ownLines, setting } from '../config.js'
 import type { HealthCheck } from '../health-check.js'
 import { timeMs } from '../words.js'
 import { backendRule, withoutOptions, withSetting } from './backend-rule.js'
+import { speedUpChecks } from './faster-checks.js'
 
 const silentMs = (check: HealthCheck): Span => ({
   ...backendDetectMs({ backendCheck: check }),
@@ -48,8 +49,8 @@ const slowDetection = backendRule(
       consequence: `If a control plane stops responding, its share of the new connections hangs or fails for ${spanText(silent)}.`,
       outages: check.intervalMs * check.fall >= seriousOutageMs ? outages : [],
       correction: [
-        ...editsOf(home).addAfter(check.section, 'default-server inter 2s fastinter 500ms downinter 1s fall 2 rise 2'),
-        ...withoutOptions(home, check.section, ['inter', 'fastinter', 'downinter', 'fall', 'rise']),
+        ...(backend.config.isFragment ? [confirmNotInherited('grep -r default-server /etc/haproxy')] : []),
+        ...speedUpChecks(home, check.section),
       ],
     }
   },
@@ -80,7 +81,10 @@ const connectTimeout = backendRule(
         : `${section.name} has no timeout connect${isUnknown ? ', unless another file sets it' : ''}.`,
       consequence: `If a control plane loses power, each connection that is sent there hangs for ${spanText(wait)}.`,
       outages: isUnknown || !hasSeveral(backend) ? [] : [{ fault: 'control-plane-power', span: wait }],
-      correction: withSetting(home, section, 'timeout connect', '1s'),
+      correction: [
+        ...(isUnknown ? [confirmNotInherited('grep -r "timeout connect" /etc/haproxy')] : []),
+        ...withSetting(home, section, 'timeout connect', '1s'),
+      ],
     }
   },
 )

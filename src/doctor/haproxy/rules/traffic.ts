@@ -1,14 +1,19 @@
-import { firstConfirm } from '../../correction.js'
+import { firstConfirm, type Located } from '../../correction.js'
 import { isLoopback } from '../../formats/url.js'
 import type { Rule } from '../../program.js'
 import { insecurePort } from '../../proxy/insecure-port.js'
 import { servingInsecurePort } from '../../proxy/recognise-api.js'
 import { confirmNames } from '../../proxy/rule.js'
-import { idleRules, seconds } from '../../proxy/timeouts.js'
+import { idleRules, longestWatchMs, seconds } from '../../proxy/timeouts.js'
 import { backendsOf, cluesOf, endsTls, listenersOf } from '../api-backends.js'
-import { modeOf, ownLines, routesOf, setting } from '../config.js'
+import { modeOf, ownLines, routesOf, type Section, setting } from '../config.js'
+import { timeoutMs } from '../health-check.js'
 import { haproxyReader } from '../parse.js'
 import { backendRule, withoutOptions, withSetting } from './backend-rule.js'
+
+/** Leaves a timeout alone that is long enough, unlimited, or hidden by a variable. */
+const raiseTimeout = (home: Located, section: Section, name: string): string[] =>
+  timeoutMs(section, name) < longestWatchMs ? withSetting(home, section, `timeout ${name}`, '1h') : []
 
 const idle = idleRules.map((rule) =>
   backendRule(rule, ({ section, frontends, summary, idle: line }) => {
@@ -20,11 +25,8 @@ const idle = idleRules.map((rule) =>
       ...verdict,
       correction:
         line.words[1] === 'tunnel'
-          ? withSetting(line, section, 'timeout tunnel', '1h')
-          : [
-              ...frontends.flatMap((one) => withSetting(line, one, 'timeout client', '1h')),
-              ...withSetting(line, section, 'timeout server', '1h'),
-            ],
+          ? raiseTimeout(line, section, 'tunnel')
+          : [...frontends.flatMap((frontend) => raiseTimeout(line, frontend, 'client')), ...raiseTimeout(line, section, 'server')],
     }
   }),
 )

@@ -1,0 +1,45 @@
+import { editsOf, type Located } from '../../correction.js'
+import type { Section } from '../config.js'
+import { healthCheckOf } from '../health-check.js'
+import { type ServerOption, serversOf } from '../servers.js'
+import { timeMs } from '../words.js'
+import { withoutOptions } from './backend-rule.js'
+
+const limits = [
+  { name: 'inter', field: 'intervalMs', limit: 2000 },
+  { name: 'fastinter', field: 'fastIntervalMs', limit: 500 },
+  { name: 'downinter', field: 'downIntervalMs', limit: 1000 },
+  { name: 'fall', field: 'fall', limit: 2 },
+] as const
+
+/** `timeMs` also reads the plain number of `fall`. A variable exceeds no limit. */
+const exceedsLimit = (option: ServerOption): boolean =>
+  limits.some(({ name, limit }) => name === option.name && timeMs(option.value) > limit)
+
+const formatOption = (name: string, value: number): string => {
+  if (name === 'fall') return `fall ${value}`
+  return value % 1000 === 0 ? `${name} ${value / 1000}s` : `${name} ${value}ms`
+}
+
+/** Speeds up the slow health checks of a section, and slows down none. */
+export const speedUpChecks = (home: Located, section: Section): string[] => {
+  const checks = serversOf(section).flatMap((server) => healthCheckOf(section, server) ?? [])
+  const defaults: string[] = []
+
+  for (const { name, field, limit } of limits) {
+    // A new default-server overrides inherited values, but not those that stay in the section.
+    const affected = checks.filter(({ server }) => {
+      const option = server.options.get(name)
+      return !option || !section.lines.includes(option.line) || exceedsLimit(option)
+    })
+    const values = affected.map((check) => check[field])
+
+    if (values.some(Number.isNaN)) continue
+    if (values.some((value) => value > limit)) defaults.push(formatOption(name, Math.min(limit, ...values)))
+  }
+
+  const names = limits.map(({ name }) => name)
+  const removals = withoutOptions(home, section, names, exceedsLimit)
+  if (defaults.length === 0) return ['# Lower the variables that set inter and fall.', ...removals]
+  return [...editsOf(home).addAfter(section, `default-server ${defaults.join(' ')}`), ...removals]
+}
