@@ -10,6 +10,24 @@ import type { EntryAnswer } from './live.js'
 /** Number of connections after which a balancer with round robin or least connections has used every server. */
 const triesFor = (cluster: Cluster): number => 2 * apiServerCount(cluster) + 2
 const tryMs = 3000
+const ca = '/etc/kubernetes/pki/ca.crt'
+
+/** The first certificate in a Certificate message of TLS 1.2 or 1.3 (RFC 8446, section 4.4.2). */
+const extractLeaf = (message: Buffer): Buffer => {
+  const headerBytes = 4
+  const lengthBytes = 3
+
+  // In TLS 1.2, the list fills the message. TLS 1.3 has one byte before it, for an empty context.
+  const isTls12 = message.readUIntBE(headerBytes, lengthBytes) === message.length - headerBytes - lengthBytes
+  const list = message.subarray(headerBytes + (isTls12 ? 0 : 1) + lengthBytes)
+
+  return list.subarray(lengthBytes, lengthBytes + list.readUIntBE(0, lengthBytes))
+}
+
+const findServerCertificate = (output: string): string | Buffer | undefined => {
+  const hex = /^handshake ([0-9a-f]+)$/m.exec(output)?.[1]
+  return hex ? extractLeaf(Buffer.from(hex, 'hex')) : pemBlocks(output, 'CERTIFICATE')[0]
+}
 
 /** Parses the output of the script: one line for each attempt, then the certificate chain of the server, leaf first. */
 export const parseEntry = (node: string, text: string, machineOf: (serial: string) => string | undefined): EntryAnswer => {
@@ -18,8 +36,8 @@ export const parseEntry = (node: string, text: string, machineOf: (serial: strin
   const failures: string[] = []
   for (const one of tries) {
     const [status = '', ...words] = (one.split('\n')[0] ?? '').split(' ')
-    const pem = pemBlocks(one, 'CERTIFICATE')[0]
-    const server = pem ? machineOf(new X509Certificate(pem).serialNumber) : undefined
+    const certificate = findServerCertificate(one)
+    const server = certificate ? machineOf(new X509Certificate(certificate).serialNumber) : undefined
     if (status === '200') servers.add(server ?? 'an unknown server')
     else failures.push(status === '000' ? words.join(' ') || 'no answer' : `HTTP ${status}${server ? ` of ${server}` : ''}`)
   }
@@ -43,7 +61,7 @@ export const askEntries = async (
   const seen = await Promise.all(
     nodes(cluster).map(async ({ name }): Promise<EntryAnswer | undefined> => {
       try {
-        const script = guestScript('observe/api-answers.sh', { url: nodeEndpointUrl(cluster), tries, timeout: tryMs / 1000 })
+        const script = guestScript('observe/api-answers.sh', { url: nodeEndpointUrl(cluster), ca, tries, timeout: tryMs / 1000 })
         const result = await machine(name).sh(script, {
           timeoutMs: tries * tryMs + 5000,
           allowFailure: true,

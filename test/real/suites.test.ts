@@ -16,6 +16,7 @@ import { haproxyConfigPath } from '../../src/render/haproxy.js'
 import { machineFiles } from '../../src/render/machine-files.js'
 import { nginxConfigPath } from '../../src/render/nginx.js'
 import { keepalivedConfigPath } from '../../src/virtual-ip/keepalived/config.js'
+import { describeApiAnswers } from '../observe/api-answers.js'
 import { colocated, fast, named, stacked } from '../render/clusters.js'
 import { mayUnshare, runInside } from './inside.js'
 import { rootOfSuite, suites } from './suites.js'
@@ -38,6 +39,12 @@ describe.skipIf(!allowed).each(suites)('the programs of Debian %s', (suite) => {
   let root: string
   beforeAll(async () => {
     root = await rootOfSuite(suite)
+  })
+
+  describeApiAnswers(() => {
+    const libraries = `$(printf %s: '${root}'/lib/*-linux-gnu '${root}'/usr/lib/*-linux-gnu)`
+    const loader = `$(find '${root}'/lib/ '${root}'/usr/lib -path '*-linux-gnu/ld-linux-*' | head -n 1)`
+    return `loader=${loader}; curl() { "$loader" --library-path "${libraries}" '${root}/usr/bin/curl' "$@"; }`
   })
 
   const runOn = async (cluster: Cluster, name: string, script: string, timing = fast) => {

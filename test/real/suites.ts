@@ -23,6 +23,7 @@ const packages = [
   'procps',
   'diffutils',
   'netbase',
+  'curl',
 ]
 
 /** A tree with the programs of a suite, unpacked once. Delete `tests/suites` in the cache to get newer ones. */
