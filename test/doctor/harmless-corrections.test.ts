@@ -89,6 +89,12 @@ describe('a correction keeps', () => {
     expect(correct(`keepalived/${rule}`, keepalived(script, other, good))).toContain(`${good}\n`)
   })
 
+  it.each(['owner-priority', 'takes-back'])('the virtual IP reachable when %s lowers priority 255', (rule) => {
+    const parts = { globals: ['vrrp_strict'], script: [requestScript, 'weight -2'], instance: ['state MASTER', 'no_accept'] }
+    const text = correct(`keepalived/${rule}`, { path: 'keepalived.conf', text: keepalivedConf(parts, 255) })
+    expect(text).not.toMatch(/vrrp_strict|no_accept/)
+  })
+
   it('the good timing of a virtual server', () => {
     const quick = 'connect_timeout 1\nretry 0'
     expect(correct('keepalived/slow-server-check', ipvs(40, quick))).toBe(ipvs(2, quick).text)

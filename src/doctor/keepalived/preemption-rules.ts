@@ -1,5 +1,6 @@
 import { firstConfirm } from '../correction.js'
 import type { Rule } from '../program.js'
+import { keepAcceptingPackets } from './accept-mode.js'
 import { apiBalancersOf, type Balancer, lineOf } from './balancers.js'
 import { lastOf } from './blocks.js'
 import { beforeRelyingOn, withoutWeights } from './check-corrections.js'
@@ -37,6 +38,7 @@ const takesBack: Rule = {
         correction: [
           ...(arePeersReady ? [] : [test]),
           ...beforeRelyingOn(site, balancer, home, weighted),
+          ...keepAcceptingPackets(balancer, home),
           ...withoutWeights(balancer, home, weighted),
           ...editsAt(home).set(instance.block, {
             ...(lastOf(lines, 'state') && { state: 'BACKUP' }),

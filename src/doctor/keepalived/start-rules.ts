@@ -1,8 +1,9 @@
 import { parseAddress, parseCidr, within } from '../../base/ipv4.js'
 import type { Mistake } from '../finding.js'
 import type { Rule } from '../program.js'
+import { findDroppingLines } from './accept-mode.js'
 import { apiBalancersOf, at, type Balancer, balancersOf, lineOf } from './balancers.js'
-import { allOf, type Block, beginsTopLevelBlock, entriesOf, lastOf } from './blocks.js'
+import { allOf, type Block, beginsTopLevelBlock, lastOf } from './blocks.js'
 import { editsAt } from './edits.js'
 import { addressIn, isAddress, isPlaceholder } from './instance.js'
 import { keepalivedReader } from './reader.js'
@@ -119,11 +120,8 @@ const dropsTraffic: Rule = {
     'adds a firewall rule that drops them. That suits a router, not a load balancer. The sample file of many packages has vrrp_strict.',
   *check(site) {
     for (const balancer of apiBalancersOf(site)) {
-      const { instance, config } = balancer
-      const [lines, globals] = [instance.block.children, entriesOf(config.top, 'global_defs')]
-      const byStrict = instance.strict && instance.peers.length === 0 && !(lastOf(lines, 'accept') && instance.version === 3)
-      const cause = lastOf(lines, 'no_accept') ?? (byStrict ? (lastOf(lines, 'strict_mode') ?? lastOf(globals, 'vrrp_strict')) : undefined)
-      if (!cause || instance.priority === 255 || lastOf(globals, 'vrrp_iptables')?.words.length === 1) continue
+      const [cause] = findDroppingLines(balancer)
+      if (!cause || balancer.instance.priority === 255) continue
       yield {
         ...at(cause),
         message: `With ${cause.words[0]}, keepalived adds a firewall rule that drops packets for the virtual IP.`,

@@ -1,5 +1,6 @@
 import type { Mistake } from '../finding.js'
 import type { Rule } from '../program.js'
+import { keepAcceptingPackets } from './accept-mode.js'
 import { apiBalancersOf, at, type Balancer, isDown, lineOf, nameOfKubernetes } from './balancers.js'
 import { allOf, lastOf } from './blocks.js'
 import { addRequest, beforeRelyingOn, replaceByRequest, track, tuneNewScript, withoutWeights } from './check-corrections.js'
@@ -75,6 +76,7 @@ const ownerPriority: Rule = {
         correction: [
           ...beforeRelyingOn(site, balancer, home, dropped),
           ...editsAt(home).set(balancer.instance.block, { priority: 254 }),
+          ...keepAcceptingPackets(balancer, home),
           ...withoutWeights(balancer, home, dropped),
         ],
       }

@@ -1,0 +1,30 @@
+import { firstConfirm, type Located } from '../correction.js'
+import type { Balancer } from './balancers.js'
+import { type Block, entriesOf, lastOf } from './blocks.js'
+import { editsAt } from './edits.js'
+
+/** The lines that make a holder drop packets for the virtual IP, unless its priority is 255. */
+export const findDroppingLines = ({ instance, config }: Balancer): Block[] => {
+  const lines = instance.block.children
+  const globals = entriesOf(config.top, 'global_defs')
+  if (lastOf(globals, 'vrrp_iptables')?.words.length === 1) return []
+
+  const causes = [lastOf(lines, 'no_accept')]
+  const accepts = lastOf(lines, 'accept') && instance.version === 3
+  if (instance.strict && instance.peers.length === 0 && !accepts) causes.push(lastOf(lines, 'strict_mode'), lastOf(globals, 'vrrp_strict'))
+
+  return causes.filter((line) => line !== undefined)
+}
+
+/** Belongs to every correction that lowers priority 255. */
+export const keepAcceptingPackets = (balancer: Balancer, home: Located): string[] => {
+  const causes = findDroppingLines(balancer)
+  if (balancer.instance.priority !== 255 || causes.length === 0) return []
+
+  const removals = causes.flatMap(editsAt(home).remove)
+  if (!balancer.instance.strict || !lastOf(balancer.instance.block.children, 'authentication')) return removals
+
+  // Strict mode turns authentication off, so all balancers must leave it together.
+  const outcome = 'shows strict mode on no balancer after this change, and only then reload them together'
+  return [firstConfirm('grep -r strict /etc/keepalived', outcome, 'two of them hold the virtual IP'), ...removals]
+}
