@@ -1,5 +1,6 @@
 import { firstConfirm } from '../correction.js'
 import type { Rule } from '../program.js'
+import { keepAcceptingPackets } from './accept-mode.js'
 import { apiBalancersOf, type Balancer, lineOf } from './balancers.js'
 import { lastOf } from './blocks.js'
 import { beforeRelyingOn, withoutWeights } from './check-corrections.js'
@@ -37,7 +38,8 @@ const takesBack: Rule = {
         correction: [
           ...(arePeersReady ? [] : [test]),
           ...beforeRelyingOn(site, balancer, home, weighted),
-          ...withoutWeights(balancer, home),
+          ...keepAcceptingPackets(balancer, home),
+          ...withoutWeights(balancer, home, weighted),
           ...editsAt(home).set(instance.block, {
             ...(lastOf(lines, 'state') && { state: 'BACKUP' }),
             ...(instance.priority === 255 && { priority: 254 }),
