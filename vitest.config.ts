@@ -1,9 +1,18 @@
 import { availableParallelism, userInfo } from 'node:os'
 import { defineConfig } from 'vitest/config'
+import { createBasePath } from './scripts/runner/base-path.mjs'
 import { machineProjects, projectOf, testFiles } from './scripts/runner/projects.mjs'
 
 const minute = 60_000
 const files = testFiles()
+
+// No test pulls an image or downloads a release from outside of this computer. Nothing listens at
+// the mirror, so quorate compiles.
+const env = { QUORATE_REGISTRIES: 'localhost,127.0.0.1', QUORATE_RELEASES_URL: 'http://127.0.0.1:1' }
+
+/** Each user has their own directory, because others could not write to that of root. */
+const basePath = createBasePath(`${import.meta.dirname}/.quorate/commands-${userInfo().uid}`)
+const baseSystemOnly = { env: { ...env, PATH: basePath } }
 
 /** Limits on time only end a test that hangs, so they allow for a slow and busy computer. Speed is measured in bench/. */
 const project = (name: string, limitMs: number, more = {}) => ({
@@ -13,13 +22,18 @@ const project = (name: string, limitMs: number, more = {}) => ({
     testTimeout: limitMs,
     hookTimeout: limitMs,
     expect: { poll: { timeout: 30_000 } },
-    // No test pulls an image or downloads a release from outside of this computer. Nothing listens at the mirror, so quorate compiles.
-    env: { QUORATE_REGISTRIES: 'localhost,127.0.0.1', QUORATE_RELEASES_URL: 'http://127.0.0.1:1' },
+    env,
     ...more,
   },
 })
 
 const compiled = { setupFiles: 'test/compile.ts' }
+
+/** Saves a third of the CPU time. A test must not replace a module (vi.mock) or leave it changed. */
+const sharedModules = { isolate: false, setupFiles: 'test/fresh-subject.ts' }
+
+/** Their subject has short timers on the real clock, which other tests would delay. */
+const timed = { fileParallelism: false }
 
 /** Virtual machines without hardware support are many times slower. */
 const limitMsOn = (name: string): number => (name.startsWith('vm') || name === 'whole-drill' ? 120 : 20) * minute
@@ -31,10 +45,10 @@ export default defineConfig({
     // Most of the time, a test waits: for a process, a timer or a deadline.
     maxWorkers: 3 * availableParallelism(),
     projects: [
-      // Files share their modules, which saves a third of the processor time. So a test must not replace a module (vi.mock) or keep a change of one.
-      project('unit', 2 * minute, { isolate: false, setupFiles: 'test/fresh-subject.ts' }),
-      // Their subject has short timers on the real clock, which other tests would delay.
-      project('timed', 2 * minute, { fileParallelism: false }),
+      project('unit', 2 * minute, { ...sharedModules, ...baseSystemOnly }),
+      project('timed', 2 * minute, { ...timed, ...baseSystemOnly }),
+      project('system', 2 * minute, sharedModules),
+      project('system-timed', 2 * minute, timed),
       project('package', 10 * minute),
       // Four files at a time: most of the time they wait for a fault to be detected or for a lease to expire.
       project('real', 8 * minute, { ...compiled, maxWorkers: 4, sequence: { groupOrder: 1 } }),

@@ -1,4 +1,4 @@
-// The ledger says for each test file outside of npm test when it last passed:
+// The ledger says when each test file outside of the sets basic, integration and e2e last passed:
 //   "test/lab/undo.test.ts": { "passed": COMMIT, "seconds": 40, "failed": COMMIT }
 // `passed` and `seconds` are those of the last complete pass. `failed` is present if the file has failed since.
 import { execFileSync } from 'node:child_process'

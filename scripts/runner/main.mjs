@@ -15,10 +15,10 @@ import { reports, runFiles } from './vitest.mjs'
 const totals = `${reports}/totals.json`
 const files = testFiles()
 const stagesOf = (words) => choose(words, { stages, sets, files })
-const inNpmTest = stagesOf(['fixed']).flatMap((stage) => stage.files)
+const routineFiles = stagesOf(['basic', 'integration', 'e2e']).flatMap((stage) => stage.files)
 const ledger = openLedger(
   process.cwd(),
-  files.filter((file) => !inNpmTest.includes(file)),
+  files.filter((file) => !routineFiles.includes(file)),
 )
 
 const minutesIn = (text, what) => {
@@ -43,7 +43,7 @@ const readCommand = () => {
   const minutes = minutesIn(process.env.QUORATE_TEST_MINUTES, 'QUORATE_TEST_MINUTES')
   if (values.continue && !existsSync(totals)) throw new Error('there is no finished run to continue: leave out --continue')
   if (words[0] === 'stale') return { ...values, minutes, stale: readStale(words.slice(1), values) }
-  return { ...values, minutes, chosen: stagesOf(words.length > 0 ? words : ['fixed']) }
+  return { ...values, minutes, chosen: stagesOf(words.length > 0 ? words : ['basic']) }
 }
 
 let command

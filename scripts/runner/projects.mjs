@@ -11,6 +11,8 @@ export const projectOf = (file) => {
   if (/^test\/backup\/bucket(-rules)?\.real\.test\.ts$/.test(file)) return 's3'
   if (/^test\/real\/(suites|pacemaker-files|without-root)\.test\.ts$/.test(file)) return 'debian'
   if (folder === 'real' || file.endsWith('.real.test.ts')) return 'real'
+  if (file.endsWith('.system.timed.test.ts')) return 'system-timed'
+  if (file.endsWith('.system.test.ts')) return 'system'
   return file.endsWith('.timed.test.ts') ? 'timed' : 'unit'
 }
 

@@ -65,7 +65,7 @@ export const runStages = async (stages, context, earlier = []) => {
   const rowOf = async (stage) => {
     const startedMs = context.nowMs()
     const result = await runStage(stage, [...earlier, ...rows], context)
-    const judged = context.isCi ? withoutUnexpectedSkips(result, context.expectedSkips) : result
+    const judged = context.isCi || stage.forbidsSkips ? withoutUnexpectedSkips(result, context.expectedSkips) : result
     return { ...judged, name: stage.name, optional: stage.optional, ms: context.nowMs() - startedMs }
   }
   let together = []

@@ -35,15 +35,17 @@ const prepared = (...args) => ['node', 'scripts/runner/prepare-main.mjs', ...arg
  * - `minutes` ends what hangs: the command, each project, or each file that runs alone. It allows for a slow computer.
  * - `needs` names stages that must pass before. They take a second if their work was done earlier.
  * - A stage with `beside` runs at the same time as the next. One with `root` is skipped for other users.
+ * - In a stage with `forbidsSkips`, a skipped test fails, as it does in every stage in CI.
  * - Other stages run even if a stage that is `optional` has not passed.
  */
 export const stages = [
   { name: 'build', command: ['scripts/prepare'], minutes: 10 },
-  { name: 'tools', command: ['scripts/install-packages', ...tools], minutes: 15, root: true, optional: true },
   { name: 'lint', command: ['node_modules/.bin/biome', 'check', '.'], minutes: 10, beside: true },
-  { name: 'guest', command: ['scripts/check-guest'], minutes: 10, beside: true },
   { name: 'types', command: ['npm', 'run', '--silent', 'types'], minutes: 10 },
-  { name: 'unit', owns: of('unit', 'timed'), minutes: 20, needs: ['build', 'tools'] },
+  { name: 'unit', owns: of('unit', 'timed'), minutes: 20, needs: ['build'], forbidsSkips: true },
+  { name: 'tools', command: ['scripts/install-packages', ...tools], minutes: 15, root: true, optional: true },
+  { name: 'system', owns: of('system', 'system-timed'), minutes: 20, needs: ['build', 'tools'] },
+  { name: 'guest', command: ['scripts/check-guest'], minutes: 10, beside: true },
   { name: 'package', owns: of('package'), minutes: 20, needs: ['tools'] },
   { name: 'bundle', command: prepared('bundle'), minutes: 60, needs: ['build'] },
   { name: 'real', owns: of('real'), minutes: 20, needs: ['tools', 'bundle'] },
@@ -70,13 +72,20 @@ export const stages = [
   { name: 's3', owns: of('s3'), minutes: 10, needs: ['build', 's3-server'], alone: true },
 ]
 
+/** What `npm test` runs. It needs only Node and git, and installs only Node packages. */
+const basic = ['lint', 'types', 'unit']
+
+const integration = ['system', 'guest', 'package', 'real']
+
 /** The files of test/lab that prove most for their time. */
-const cheapOnMachines = ['killed', 'life-on-hosts', 'machine-contract', 'takeover'].map((name) => `test/lab/${name}.test.ts`)
-const fixed = ['lint', 'guest', 'types', 'unit', 'package', 'real', ...cheapOnMachines]
+const e2e = ['killed', 'life-on-hosts', 'machine-contract', 'takeover'].map((name) => `test/lab/${name}.test.ts`)
 
 export const sets = {
-  fixed,
-  ci: ['in-use', 'test/changes/unpinned-versions.test.ts'],
-  all: [...fixed, 'debian', 'in-use', 'lab', 'upgrade', 'changes'],
+  basic,
+  integration,
+  e2e,
+  // What .ci/run adds to `npm test`.
+  ci: [...integration, ...e2e, 'in-use', 'test/changes/unpinned-versions.test.ts'],
+  all: [...basic, ...integration, 'debian', 'in-use', 'lab', 'upgrade', 'changes'],
   long: ['vm', 'vm-drill', 'whole-drill', 'years', 'operators', 'known-problems', 's3'],
 }

@@ -9,7 +9,7 @@ export const s3Folder = resolve('.quorate/s3-server')
 /** Variables with which the tests of a project find real programs. */
 const programsFor = async (project) => {
   if (project === 's3') return { QUORATE_S3_SERVER: process.env.QUORATE_S3_SERVER ?? `${s3Folder}/versitygw` }
-  if (project === 'unit' || project === 'timed' || project === 'package') return {}
+  if (['unit', 'timed', 'system', 'system-timed', 'package'].includes(project)) return {}
   const [{ findBundle }, { defaults }] = await Promise.all([import('../../dist/bundle/ready.js'), import('../../dist/config/defaults.js')])
   const found = await findBundle({ kubernetesVersion: defaults.kubernetesVersion })
   return found ? { QUORATE_ETCD_BINARY: found.binaries.etcd, QUORATE_APISERVER_BINARY: found.binaries['kube-apiserver'] } : {}

@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,23 +8,13 @@ import { createGunzip } from 'node:zlib'
 import { afterAll, expect, it } from 'vitest'
 import { decrypt, encrypt } from '../../src/backup/age-stream.js'
 import { compress } from '../../src/backup/compress.js'
-import { decrypterFor, encrypterFor, ownKey } from '../../src/backup/keys.js'
+import { decrypterFor, encrypterFor } from '../../src/backup/keys.js'
+import { chunk, inPieces, through } from './age-streams.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-age-'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
-const chunk = 64 * 1024
-const inPieces = (bytes, size) =>
-  Readable.from(Array.from({ length: Math.ceil(bytes.length / size) }, (_, i) => bytes.subarray(i * size, (i + 1) * size)))
-const through = (input, program, ...args) => execFileSync(program, args, { input, maxBuffer: 1 << 26 })
 const encrypted = async (plain) => buffer(encrypt(inPieces(plain, 50_000), await (await encrypterFor({}, dir)).encrypter()))
 const decrypted = async (file, size = 77) => buffer(decrypt(inPieces(file, size), await decrypterFor({}, dir)))
-
-it.each([0, 1, chunk - 1, chunk, chunk + 1, 2 * chunk, 300 * chunk + 5])('%i bytes pass to and from the program age', async (length) => {
-  const plain = randomBytes(length)
-  const { path, recipient } = await ownKey(dir)
-  expect(through(await encrypted(plain), 'age', '--decrypt', '-i', path).equals(plain)).toBe(true)
-  expect((await decrypted(through(plain, 'age', '-r', recipient), length > 2 * chunk ? 1 << 20 : 77)).equals(plain)).toBe(true)
-})
 
 it('a file that lacks whole chunks at its end, or has more, is rejected', async () => {
   const file = await encrypted(randomBytes(2 * chunk))

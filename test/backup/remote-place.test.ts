@@ -18,7 +18,7 @@ afterEach(() => {
 /** Stores a backup on a host whose login shell prints text, and reads it again. */
 const storeAndRead = async (): Promise<void> => {
   // Replaces the program `ssh`. Its host is this computer.
-  program('ssh', 'printf "Welcome to $(hostname)\\n3 mails"; for line; do :; done; eval "$line"')
+  program('ssh', 'printf "Welcome to $(uname -n)\\n3 mails"; for line; do :; done; eval "$line"')
   const folder = join(dir, "it's here")
   const place = openPlace(`ops@backups:${folder}`)
   const content = Buffer.alloc(20_000_000, 'binary \0 \xff\n')

@@ -1,35 +1,13 @@
-import { mkdtemp, readdir, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { openCache } from '../../src/bundle/cache.js'
-import { type BundleOptions, ensureBundle } from '../../src/bundle/ensure.js'
+import { describe, expect, it } from 'vitest'
 import { installPackages, missingPackages } from '../../src/bundle/host-packages.js'
 import { asDiskFull, requireSpace } from '../../src/bundle/space.js'
 import { problemError } from '../../src/model/problem.js'
-import { tinyBundle, tinyPins } from './tiny.js'
+import { dir, ensure, newPinsForEachTest, pinsDir } from './ensure-fixture.js'
+import { tinyBundle } from './tiny.js'
 
-let dir: string
-let pinsDir: string
-const path = process.env.PATH
-beforeEach(async () => {
-  dir = await mkdtemp(join(tmpdir(), 'quorate-ensure-'))
-  pinsDir = await tinyPins(join(dir, 'pins'))
-})
-afterEach(async () => {
-  process.env.PATH = path
-  await rm(dir, { recursive: true, force: true })
-})
-
-const ensure = (more: Partial<BundleOptions> = {}) =>
-  ensureBundle({
-    kubernetesVersion: 'v1.36.3',
-    source: 'modules',
-    emit: () => undefined,
-    cache: openCache(join(dir, 'cache')),
-    pinsDir,
-    ...more,
-  })
+newPinsForEachTest()
 
 describe('ensureBundle', () => {
   it('rejects an unknown version before it does anything', async () => {
@@ -60,13 +38,6 @@ describe('ensureBundle', () => {
     const bundle = await ensure({ neededBytes: 2 ** 60, emit: (e) => words.push(e) })
     expect(bundle.kubernetesVersion).toBe('v1.36.3')
     expect(words).toEqual([])
-  })
-
-  it('does not use a bundle with missing parts', async () => {
-    const cache = await tinyBundle(join(dir, 'cache'), pinsDir)
-    const [images = ''] = (await readdir(join(cache.root, 'objects'))).filter((label) => label.startsWith('images-'))
-    await rm(join(cache.root, 'objects', images), { recursive: true })
-    await expect(ensure({ neededBytes: 2 ** 60 })).rejects.toMatchObject({ problem: { code: 'Q2003' } })
   })
 })
 

@@ -78,6 +78,7 @@ afterAll(() => rmSync(cwd, { recursive: true }))
 
 /** Different in each run. */
 const runId = /\d{8}-\d{6}-[0-9a-f]{4}/g
+const reportTime = /\d{8}T\d{6}Z/g
 
 /** Runs a command. With --watch, it repeats until it is interrupted. */
 const traceOf = async (spec: CommandSpec, flags: readonly string[]): Promise<string> => {
@@ -94,7 +95,7 @@ const traceOf = async (spec: CommandSpec, flags: readonly string[]): Promise<str
   }
   const host = { out: { ...out, write }, err, env: { QUORATE_FILE: 'f.yaml' }, cwd, signal: stop.signal, nowMs: () => 0, load }
   const status = await runCli([...spec.path.split(' '), ...flags, ...words], host)
-  return [`status ${status}`, ...calls, out.text(), err.text()].join('\n').replace(runId, 'RUN')
+  return [`status ${status}`, ...calls, out.text(), err.text()].join('\n').replace(runId, 'RUN').replace(reportTime, 'TIME')
 }
 
 /** Flags that work only together with others. */

@@ -1,66 +1,17 @@
 import { type SpawnSyncReturns, spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import {
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  utimesSync,
-  writeFileSync,
-} from 'node:fs'
-import { tmpdir } from 'node:os'
-import { delimiter, join } from 'node:path'
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { clone, env, fresh, mainSaying, newCloneForEachTest, prepared } from './small-clone.js'
 
-const root = join(import.meta.dirname, '../..')
-let clone = ''
+newCloneForEachTest()
 
-/** A small clone with the real wrapper and scripts, one source file and the real compiler. `npm` is a test double that counts its calls. */
-const makeClone = (): string => {
-  const made = mkdtempSync(join(tmpdir(), 'quorate-clone-'))
-  for (const folder of ['scripts', 'src/cli', 'bin', 'bundle']) mkdirSync(join(made, folder), { recursive: true })
-  for (const file of ['quorate', 'scripts/prepare', 'scripts/get-node', 'scripts/bundle-programs.mjs', 'tsconfig.build.json'])
-    copyFileSync(join(root, file), join(made, file))
-  writeFileSync(join(made, 'package.json'), '{"type":"module"}')
-  writeFileSync(join(made, 'package-lock.json'), '{}')
-  const options = { module: 'NodeNext', target: 'ES2022', lib: ['ES2022'], types: [] }
-  writeFileSync(join(made, 'tsconfig.json'), JSON.stringify({ compilerOptions: options, include: ['src'] }))
-  writeFileSync(join(made, 'src/cli/main.ts'), mainSaying('one'))
-  const npm = `#!/bin/sh
-echo "$*" >>npm-calls
-mkdir -p node_modules/.bin && ln -sf "${root}/node_modules/typescript/bin/tsc" node_modules/.bin/tsc &&
-  ln -sfn "${root}/node_modules/rolldown" node_modules/rolldown && echo '{}' >node_modules/.package-lock.json
-`
-  writeFileSync(join(made, 'bin/npm'), npm, { mode: 0o755 })
-  return made
-}
-/** Installed and compiled once, by this run. Later tests use copies. */
-let prepared = ''
-let fresh: SpawnSyncReturns<string>
-beforeAll(() => {
-  prepared = makeClone()
-  fresh = spawnSync(join(prepared, 'quorate'), ['fail', 'a b', '--c'], { encoding: 'utf8', env: env(prepared) })
-})
 const usePrepared = (): void => {
   rmSync(clone, { recursive: true })
   // Keeps the timestamps of folders, unlike cpSync.
   spawnSync('cp', ['-a', prepared, clone])
 }
-beforeEach(() => {
-  clone = makeClone()
-})
-afterEach(() => rmSync(clone, { recursive: true, force: true }))
-afterAll(() => rmSync(prepared, { recursive: true, force: true }))
-
-const mainSaying = (word: string): string =>
-  `declare const process: { argv: string[]; exitCode: number }\ndeclare const console: { log(...words: unknown[]): void }\nconsole.log('${word}', process.argv.slice(2).join('|'))\nif (process.argv[2] === 'fail') process.exitCode = 4\n`
-
-const env = (at = clone) => ({ PATH: `${join(at, 'bin')}${delimiter}${process.env.PATH}`, HOME: process.env.HOME ?? '/' })
 const run = (args: string[] = [], more: Record<string, string> = {}, cwd = clone): SpawnSyncReturns<string> =>
   spawnSync(join(clone, 'quorate'), args, { encoding: 'utf8', cwd, env: { ...env(), ...more } })
 const touch = (file: string, seconds: number) => utimesSync(join(clone, file), Date.now() / 1000 + seconds, Date.now() / 1000 + seconds)
@@ -151,30 +102,6 @@ describe('./quorate on a fresh clone', () => {
       expect(refused.stderr).toContain('install Node 20.19 or newer by hand')
       expect(readdirSync(join(clone, '.quorate')).filter((name) => name.startsWith('node'))).toEqual([])
       expect(npmCalls()).toBe('')
-    })
-  })
-
-  describe.skipIf(process.getuid?.() !== 0)('of another user than root', () => {
-    const nobody = 65_534
-    const prepare = (uid?: number) =>
-      spawnSync(join(clone, 'scripts/prepare'), ['packages'], { encoding: 'utf8', env: env(), ...(uid ? { uid, gid: uid } : {}) })
-    beforeEach(() => {
-      spawnSync('chown', ['-R', `${nobody}:${nobody}`, clone])
-    })
-
-    it('belongs to its owner after a run with sudo', () => {
-      mkdirSync(join(clone, '.quorate'))
-      const first = prepare()
-      expect(first.status, first.stderr).toBe(0)
-      for (const path of ['.quorate', '.quorate/prepare.lock', 'node_modules']) expect(statSync(join(clone, path)).uid).toBe(nobody)
-      expect(prepare(nobody).status).toBe(0)
-    })
-
-    it('names the command that returns files of root', () => {
-      mkdirSync(join(clone, '.quorate'))
-      const refused = prepare(nobody)
-      expect(refused.status).toBe(1)
-      expect(refused.stderr).toBe(`quorate: .quorate belongs to root: run sudo chown -R nobody '${clone}'\n`)
     })
   })
 

@@ -194,7 +194,10 @@ describe('scripts of faults', () => {
     return folder
   }
   const run = (folder: string, action: string) =>
-    runProcess(['env', '-C', folder, `PATH=${dir}/bin:/usr/bin:/bin`, 'sh', 'fault.sh', action], { timeoutMs: 10_000, allowFailure: true })
+    runProcess(['env', '-C', folder, `PATH=${dir}/bin:${process.env.PATH}`, 'sh', 'fault.sh', action], {
+      timeoutMs: 10_000,
+      allowFailure: true,
+    })
 
   it('exist for every example', () => expect(cases.length).toBeGreaterThan(150))
 
@@ -206,7 +209,7 @@ describe('scripts of faults', () => {
       writeFileSync(join(folder, `${i}.sh`), text)
       expect(text).not.toMatch(/undefined|PRIVATE KEY|while true|while :/)
     })
-    const { stdout, stderr } = await runProcess(['sh', '-c', `cd ${folder} && for f in *.sh; do dash -n "$f" || echo "$f"; done`])
+    const { stdout, stderr } = await runProcess(['sh', '-c', `cd ${folder} && for f in *.sh; do sh -n "$f" || echo "$f"; done`])
     expect([stdout, stderr]).toEqual(['', ''])
   }, 60_000)
 

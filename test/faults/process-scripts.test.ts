@@ -40,7 +40,7 @@ afterEach(() => {
 const layOut = (script: string, more = {}): ((action: string) => Promise<string>) => {
   writeFileSync(join(dir, 'fault.sh'), guestScript(`faults/${script}.sh`, { program, unit: 'x.service', namespace: '', ...more }))
   return async (action) => {
-    const argv = ['env', '-C', dir, `PATH=${dir}/bin:/usr/sbin:/usr/bin:/bin`, 'sh', 'fault.sh', action] as const
+    const argv = ['env', '-C', dir, `PATH=${dir}/bin:${process.env.PATH}`, 'sh', 'fault.sh', action] as const
     const { exit, stdout, stderr } = await runProcess([...argv], { allowFailure: true, timeoutMs: 10_000 })
     return `${exit} ${stdout}${stderr}`.trim()
   }

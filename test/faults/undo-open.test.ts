@@ -29,7 +29,7 @@ describe('the faults that quorate heal finds', () => {
   })
 
   it('are searched with text that is valid for a POSIX shell', async () => {
-    await runProcess(['dash', '-n'], { stdin: findScript })
+    await runProcess(['sh', '-n'], { stdin: findScript })
   })
 })
 

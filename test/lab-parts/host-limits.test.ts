@@ -1,12 +1,9 @@
-import { execFileSync } from 'node:child_process'
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { limitsFor, raiseHostLimits } from '../../src/lab/host-limits.js'
 import type { EventBody } from '../../src/model/event.js'
-import { faultOf } from '../machine/contract.js'
-import { mayMount } from '../machine/may-mount.js'
 
 /** Uses a temporary folder instead of /proc/sys, whose values would stay changed. */
 describe('limits of the computer', () => {
@@ -45,26 +42,6 @@ describe('limits of the computer', () => {
     events.length = 0
     await raise(7)
     expect(events).toEqual([])
-  })
-
-  it('that cannot be raised cause an error only if they are too low', async (context) => {
-    const asRoot = process.getuid?.() === 0
-    if (asRoot && !mayMount()) return context.skip('root that may not mount can write everything')
-    set(instances, 128)
-    chmodSync(join(root, instances), 0o444)
-    // Root can write in spite of file modes, but not to a read-only mount.
-    if (asRoot) execFileSync('mount', ['--bind', '-o', 'ro', join(root, instances), join(root, instances)])
-    try {
-      await raise(3)
-      expect(events).toEqual([])
-      const { problem } = await faultOf(raise(7))
-      expect(problem).toMatchObject({
-        code: 'Q3507',
-        data: { name: 'fs.inotify.max_user_instances', now: 128, needed: 180, wanted: 8192, machines: 7 },
-      })
-    } finally {
-      if (asRoot) execFileSync('umount', [join(root, instances)])
-    }
   })
 
   it('grow with the number of machines', () => {

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { stringify } from 'yaml'
 import type { KubernetesClient } from '../../src/client/kubernetes.js'
 import { fieldTable } from '../../src/config/fields.js'
@@ -268,7 +268,7 @@ const effects: Record<string, Effect> = {
   'spec.proxy.url': { value: 'http://wall.example:3128', text: 'HTTPS_PROXY=http://wall.example:3128' },
   'spec.proxy.username': { value: 'puller', text: '//puller:', with: withProxy({ password: { file: 'credentials' } }) },
   'spec.proxy.password': { value: { file: 'credentials' }, text: 'my-key@', with: withProxy({ username: 'me' }) },
-  'spec.proxy.password.env': { value: 'PATH', text: '%2Fbin', with: withProxy({ username: 'me' }) },
+  'spec.proxy.password.env': { value: 'PROXY_PASSWORD', text: 'from%2Fenv', with: withProxy({ username: 'me' }) },
   'spec.proxy.password.file': { value: 'credentials', text: 'my-key@', with: withProxy({ username: 'me' }) },
   'spec.proxy.noProxy': { value: ['.near.example'], text: ',.near.example', with: withProxy({}) },
   'spec.proxy.apiServer': { value: true, text: 'name: HTTPS_PROXY', with: withProxy({}) },
@@ -369,6 +369,9 @@ const isInOutcome = async (text: string, file: Fields): Promise<boolean> => {
 }
 
 describe('every field of the cluster file has an effect', () => {
+  beforeAll(() => void vi.stubEnv('PROXY_PASSWORD', 'from/env'))
+  afterAll(() => void vi.unstubAllEnvs())
+
   it('and an entry in this test', () => {
     const all = fieldTable()
       .filter(({ path, type }) => type !== 'mapping' && type !== 'list of mappings' && path.includes('.'))

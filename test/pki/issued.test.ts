@@ -1,16 +1,13 @@
-import { execFile } from 'node:child_process'
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { Cluster } from '../../src/model/cluster.js'
 import { openPki } from '../../src/pki/pki.js'
 import { externalEtcd, named, stacked } from '../render/clusters.js'
 import { certificateIn, filesOf, inKubeconfig } from './read.js'
 
-const run = promisify(execFile)
 const day = 86_400_000
 /** Issuing takes most of the time, so all tests read the same files. */
 let dir: string
@@ -172,36 +169,6 @@ describe('certificates', () => {
     expect(Date.parse(api.validTo)).toBeGreaterThan(nowMs + 364 * day)
     expect(Date.parse(api.validTo)).toBeLessThan(nowMs + 366 * day)
     expect(Date.parse(at('ca').validTo)).toBeGreaterThan(nowMs + 3649 * day)
-  })
-
-  it('form chains that openssl accepts for their purpose', async () => {
-    const cluster = stacked()
-    const pki = await openPki(dir)
-    const files = await filesOf(pki, cluster, named(cluster, 'cp-1'))
-    const folder = join(dir, '..', 'pem')
-    const write = async (name: string, text: string | undefined): Promise<string> => {
-      const path = `${folder}-${name.replaceAll('/', '-')}`
-      await writeFile(path, text ?? '')
-      return path
-    }
-    const pairs = [
-      ['apiserver', 'ca', 'sslserver'],
-      ['apiserver-kubelet-client', 'ca', 'sslclient'],
-      ['front-proxy-client', 'front-proxy-ca', 'sslclient'],
-      ['etcd/server', 'etcd/ca', 'sslserver'],
-      ['etcd/peer', 'etcd/ca', 'sslclient'],
-      ['etcd/peer', 'etcd/ca', 'sslserver'],
-      ['apiserver-etcd-client', 'etcd/ca', 'sslclient'],
-    ] as const
-    for (const [leaf, authority, purpose] of pairs) {
-      const ca = await write(authority, files.get(`/etc/kubernetes/pki/${authority}.crt`))
-      const cert = await write(leaf, files.get(`/etc/kubernetes/pki/${leaf}.crt`))
-      const { stdout } = await run('openssl', ['verify', '-x509_strict', '-purpose', purpose, '-CAfile', ca, cert])
-      expect(stdout).toContain('OK')
-    }
-    const foreign = await write('etcd/ca', files.get('/etc/kubernetes/pki/etcd/ca.crt'))
-    const api = await write('apiserver', files.get('/etc/kubernetes/pki/apiserver.crt'))
-    await expect(run('openssl', ['verify', '-CAfile', foreign, api])).rejects.toThrow()
   })
 
   it('include a key pair that signs service account tokens', async () => {

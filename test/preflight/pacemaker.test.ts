@@ -1,13 +1,8 @@
-import { execFile, spawn } from 'node:child_process'
-import { createSocket } from 'node:dgram'
-import { once } from 'node:events'
-import { promisify } from 'node:util'
 import { expect, it } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { fakeFleet } from '../../src/machine/fake.js'
 import type { Cluster, MachineSpec } from '../../src/model/cluster.js'
 import { packagedPrograms } from '../../src/operate/reconcile/install.js'
-import { packageFile } from '../../src/package.js'
 import { parseHostFacts } from '../../src/preflight/facts.js'
 import { tryConnections } from '../../src/preflight/look.js'
 import { ports } from '../../src/preflight/rules/network.js'
@@ -54,23 +49,6 @@ it('sends no test packets to a Corosync that runs', async () => {
   const failures = await tryConnections(cluster, fleet, added, new Set(['lb-1']))
   expect(failures.map(({ from, to, port }) => `${from} ${to} ${port}`).sort()).toEqual(['lb-1 lb-2 5405/udp', 'lb-3 lb-2 5405/udp'])
   expect([...fleet.fakes.values()].flatMap(({ scripts }) => scripts).join()).not.toMatch(/10\.99\.0\.[13]:5405/)
-})
-
-it('reports a UDP port until the other host answers there', async () => {
-  const socket = createSocket('udp4').bind(0, '127.0.0.1')
-  await once(socket, 'listening')
-  const port = `${socket.address().port}/udp`
-  const program = packageFile('guest/preflight/connections.pl')
-  const dial = async (): Promise<string> => (await promisify(execFile)('perl', [program, 'dial', `127.0.0.2:${port}`])).stdout
-  socket.close()
-  expect(await dial()).toBe(`127.0.0.2:${port} blocked\n`)
-  const listener = spawn('perl', [program, 'listen', port])
-  try {
-    await once(listener.stderr, 'data')
-    expect(await dial()).toBe('')
-  } finally {
-    listener.kill()
-  }
 })
 
 it('installs nothing on a member whose Pacemaker serves its owner', async () => {

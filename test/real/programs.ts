@@ -11,7 +11,7 @@ export interface Programs {
 }
 
 /**
- * Finds the published programs: in the bundle, which `npm test` builds before these tests, or at the paths in two variables. Tests without
+ * Finds the published programs: in the bundle, which the runner builds before these tests, or at the paths in two variables. Tests without
  * their program are skipped with a message.
  */
 export const findPrograms = async (): Promise<Programs> => {

@@ -1,18 +1,13 @@
-import { spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import type { DrillReport } from '../../src/report/drill-report.js'
 import { reportHtml } from '../../src/report/html.js'
 import { parseReport, reportJson } from '../../src/report/json.js'
 import { reportJunit } from '../../src/report/junit.js'
 import { reportMarkdown } from '../../src/report/markdown.js'
+import { attack, few, hostile } from './hostile-report.js'
 import { sampleReport } from './sample.js'
 import { all, readXml } from './xml.js'
 
-const few = ['no-fault', 'quorum-lost', 'machine-power-loss-vip', 'network-vrrp-drop', 'network-mtu']
-const dangerous = [...few, 'machine-power-loss-etcd']
 const small = (): DrillReport => sampleReport({ change: (plans) => plans.filter((one) => few.includes(one.id)) })
 
 /** The visible text of a page, one block per line. So the golden file is readable and independent of the style. */
@@ -31,46 +26,6 @@ const textOf = (page: string): string =>
     .map((line) => line.replace(/\s+/g, ' ').trim())
     .filter((line) => line !== '' && line !== '|')
     .join('\n')
-
-/** Replaces every text of a report that comes from another machine. */
-const hostile = (bad: string): DrillReport => {
-  const poison = (value: unknown, key?: string): unknown => {
-    if (typeof value === 'string')
-      return key !== undefined &&
-        [
-          'name',
-          'title',
-          'says',
-          'role',
-          'label',
-          'evidence',
-          'claim',
-          'formula',
-          'endpoint',
-          'address',
-          'cpuModel',
-          'domain',
-          'kernel',
-          'os',
-          'against',
-          'zone',
-          'probe',
-          'id',
-          'quorate',
-          'kubernetesVersion',
-          'balancer',
-          'because',
-        ].includes(key)
-        ? `${bad}${value}`
-        : value
-    if (Array.isArray(value)) return value.map((one) => poison(one, key))
-    if (value !== null && typeof value === 'object') return Object.fromEntries(Object.entries(value).map(([k, one]) => [k, poison(one, k)]))
-    return value
-  }
-  return poison(sampleReport({ unsafe: true, change: (plans) => plans.filter((one) => dangerous.includes(one.id)) })) as DrillReport
-}
-
-const attack = '</title></style><script>window.pwned=1</script><img src=x onerror="window.pwned=1">\'"&<!--]]>'
 
 describe('golden', () => {
   it('Markdown', async () => {
@@ -141,23 +96,6 @@ describe('JUnit', () => {
   it('stays well formed with hostile names and characters that XML forbids', () => {
     for (const bad of [attack, '\u0000\u0008\uFFFE\uD800]]>&#x0;\n\t"<'])
       expect(all(readXml(reportJunit(hostile(bad))), 'testcase').length).toBeGreaterThan(0)
-  })
-  it('is accepted by another parser', ({ skip }) => {
-    const directory = mkdtempSync(join(tmpdir(), 'quorate-junit-'))
-    try {
-      const file = join(directory, 'junit.xml')
-      writeFileSync(file, reportJunit(hostile(attack)))
-      const parse = spawnSync('python3', [
-        '-c',
-        'import sys, xml.dom.minidom as m; print(len(m.parse(sys.argv[1]).getElementsByTagName("testcase")))',
-        file,
-      ])
-      if (parse.error) skip('python3 is not installed')
-      expect(String(parse.stderr)).toBe('')
-      expect(Number(parse.stdout)).toBeGreaterThan(0)
-    } finally {
-      rmSync(directory, { recursive: true, force: true })
-    }
   })
 })
 

@@ -10,12 +10,18 @@ const chosen = (...words: string[]) => choose(words, { stages, sets, files })
 const namesOf = (...words: string[]) => chosen(...words).map((stage) => stage.name)
 const filesOf = (...words: string[]) => chosen(...words).flatMap((stage) => stage.files)
 describe('the sets of tests', () => {
-  it('npm test has a fixed list of stages', () => {
-    expect(namesOf('fixed')).toEqual(['build', 'tools', 'lint', 'guest', 'types', 'unit', 'package', 'bundle', 'real', 'lab'])
+  it('npm test has no stage that installs Debian packages or needs root or Go', () => {
+    expect(namesOf('basic')).toEqual(['build', 'lint', 'types', 'unit'])
+  })
+
+  it('continuous integration adds test:integration and test:e2e to npm test', () => {
+    expect(namesOf('integration')).toEqual(['build', 'tools', 'system', 'guest', 'package', 'bundle', 'real'])
+    expect(namesOf('ci')).toEqual(expect.arrayContaining(namesOf('integration', 'e2e')))
+    expect(filesOf('ci')).toEqual(expect.arrayContaining(filesOf('integration', 'e2e')))
   })
 
   it('test:all has all that continuous integration runs, and with test:long every file once', () => {
-    expect(filesOf('all')).toEqual(expect.arrayContaining(filesOf('fixed', 'ci')))
+    expect(filesOf('all')).toEqual(expect.arrayContaining(filesOf('basic', 'ci')))
     expect(filesOf('all')).toEqual(expect.arrayContaining(filesOf('test/lab', 'test/changes')))
     expect([...filesOf('all'), ...filesOf('long')].sort()).toEqual(files)
   })
@@ -24,8 +30,8 @@ describe('the sets of tests', () => {
     const covered = ['lab/life-on-hosts', 'lab/takeover', 'in-use/in-use', 'changes/unpinned-versions'].map(
       (name) => `test/${name}.test.ts`,
     )
-    expect(filesOf('fixed', 'ci')).toEqual(expect.arrayContaining(covered))
-    expect(namesOf('fixed', 'ci')).not.toContain('old-bundle')
+    expect(filesOf('basic', 'ci')).toEqual(expect.arrayContaining(covered))
+    expect(namesOf('basic', 'ci')).not.toContain('old-bundle')
   })
 
   it('an upgrade builds both versions first', () => {
@@ -41,7 +47,7 @@ describe('the sets of tests', () => {
     for (const { start } of expectedSkips) {
       const [file, title = ''] = start.split(' > ')
       expect(readFileSync(file, 'utf8')).toContain(title.split(' ').slice(-2).join(' '))
-      expect(filesOf('fixed', 'ci')).not.toContain(file)
+      expect(filesOf('basic', 'ci')).not.toContain(file)
     }
   })
 })

@@ -127,3 +127,10 @@ it('a run that continues another does not try again what failed there, and skips
   expect(second.calls).toEqual([])
   expect(second.lines.at(-1)).toBe('0 passed, 1 failed, 2 skipped')
 })
+
+it('a stage that forbids skips fails a skipped test outside of CI too', async () => {
+  const skipped = outcome({ passed: 1, skips: ['test/x.test.ts > needs root'] })
+  const { lines } = await run([{ ...unit, forbidsSkips: true }], [skipped], { isCi: false })
+
+  expect(lines.at(-1)).toBe('1 passed, 1 failed, 0 skipped')
+})

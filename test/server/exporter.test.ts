@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -60,13 +59,6 @@ describe('the metrics', () => {
   ])('count no holder only if all balancers respond: silent $silent', async ({ silent, counted }) => {
     const series = await seriesOf({ ...sample, virtualIp: { atMs: 0, staleAtMs: freshMs, address: '192.0.2.10', holders: [], silent } })
     expect(series.filter((one) => one.startsWith('virtual_ip_holders'))).toEqual(counted)
-  })
-
-  it('pass promtool, also with any text from the cluster', async () => {
-    const leases = { atMs: 0, staleAtMs: freshMs, items: [{ name: 'a', holder: '"} 1\nforged \\', transitions: 0 }] }
-    const input = await metricsText({ ...sample, leases }, 0, false)
-    expect(input).not.toMatch(/^forged/m)
-    expect(spawnSync('promtool', ['check', 'metrics'], { input, encoding: 'utf8' })).toMatchObject({ status: 0, stdout: '', stderr: '' })
   })
 
   it('are all in the documentation', async () => {

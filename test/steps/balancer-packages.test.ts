@@ -91,7 +91,7 @@ describe('an update of the packages of a load balancer', () => {
     })
     let [exit, stderr] = [0, '']
     try {
-      execFileSync('/bin/sh', [], { input, env: { PATH: `${dir}:/usr/bin:/bin` }, stdio: 'pipe' })
+      execFileSync('/bin/sh', [], { input, env: { PATH: `${dir}:${process.env.PATH}` }, stdio: 'pipe' })
     } catch (error) {
       const failed = error as { status: number; stderr: Buffer }
       ;[exit, stderr] = [failed.status, String(failed.stderr)]

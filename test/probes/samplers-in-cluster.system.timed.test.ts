@@ -145,10 +145,3 @@ it('sends requests from the network of the machine itself, without a pod', async
   await reports('dns')
   expect(told.notes).toEqual([])
 })
-
-it('rejects unsafe text for a shell', () => {
-  const [ask] = [
-    { key: 'a; reboot', intervalMs: 100, protocol: 'tcp' as const, address: '127.0.0.1', port: 1, send: Buffer.from(''), expect: '' },
-  ]
-  expect(() => inClusterScript([ask], 'drillpod', 1)).toThrow('not safe')
-})

@@ -1,0 +1,23 @@
+import { execFile, spawn } from 'node:child_process'
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
+import { promisify } from 'node:util'
+import { expect, it } from 'vitest'
+import { packageFile } from '../../src/package.js'
+
+it('reports a UDP port until the other host answers there', async () => {
+  const socket = createSocket('udp4').bind(0, '127.0.0.1')
+  await once(socket, 'listening')
+  const port = `${socket.address().port}/udp`
+  const program = packageFile('guest/preflight/connections.pl')
+  const dial = async (): Promise<string> => (await promisify(execFile)('perl', [program, 'dial', `127.0.0.2:${port}`])).stdout
+  socket.close()
+  expect(await dial()).toBe(`127.0.0.2:${port} blocked\n`)
+  const listener = spawn('perl', [program, 'listen', port])
+  try {
+    await once(listener.stderr, 'data')
+    expect(await dial()).toBe('')
+  } finally {
+    listener.kill()
+  }
+})
