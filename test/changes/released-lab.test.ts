@@ -30,7 +30,7 @@ const buildRelease = (release: string): ((...args: string[]) => unknown) => {
   return (...args) => execFileSync(process.execPath, [join(cwd, 'dist/cli/main.js'), ...args], { env })
 }
 
-it.for(['91f987d', 'feb05c69'])('a running lab of %s is taken over without a failed request', async (release, { skip }) => {
+it.for(['91f987d', 'feb05c69', '18df0d12'])('a running lab of %s is taken over without a failed request', async (release, { skip }) => {
   skip(!has(release))
   const file = lab.write(name, initText({ name, controlPlanes: 3, workers: 1, balancers: 0, zones: 3 }))
   buildRelease(release)('up', file, '--source', 'modules')

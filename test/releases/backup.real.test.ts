@@ -18,11 +18,11 @@ import { readRecord } from '../../src/steps/edits/object-record.js'
 import { ApiServer, apiServerBinary } from '../client/support/api-server.js'
 import { EtcdCluster, etcdBinary } from '../client/support/etcd-cluster.js'
 import { contextOn } from '../steps/support/addons.js'
-import { backupOf, filesIn, fixture, unpackTo } from './fixtures.js'
+import { backupOf, filesIn, fixture, recordedReleases, unpackTo } from './fixtures.js'
 
 const [etcd, apiServer] = [etcdBinary(), apiServerBinary()]
 
-describe.skipIf(!etcd || !apiServer)('the backup of feb05c69, in a real etcd and API server', () => {
+describe.skipIf(!etcd || !apiServer).each(recordedReleases)('the backup of %s, in a real etcd and API server', (release) => {
   const etcdutl = join(dirname(etcd ?? ''), 'etcdutl')
   let root: string
   let saved: Unpacked
@@ -31,9 +31,9 @@ describe.skipIf(!etcd || !apiServer)('the backup of feb05c69, in a real etcd and
   const snapshot = () => ({ name: 'backup', path: join(root, 'etcd.db'), withWorkplace: onThisComputer({ etcd, etcdutl }) })
 
   beforeAll(async () => {
-    root = unpackTo(mkdtempSync(join(tmpdir(), 'quorate-released-')), fixture('feb05c69/lab.tar.gz'))
+    root = unpackTo(mkdtempSync(join(tmpdir(), 'quorate-released-')), fixture(release, 'lab.tar.gz'))
     const { name, path } = snapshot()
-    saved = await unpack(createReadStream(backupOf('feb05c69')), await decrypterFor({}, root), { name, snapshotPath: path })
+    saved = await unpack(createReadStream(backupOf(release)), await decrypterFor({}, root), { name, snapshotPath: path })
     // Only the backup may supply the keys of Secrets.
     rmSync(join(root, 'labs/recorded/cluster'), { recursive: true })
 

@@ -30,3 +30,6 @@ export const eventsIn = (journal: string): Event[] =>
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line))
+
+/** The releases whose fixtures record.ts made on real machines. */
+export const recordedReleases = ['feb05c69', '18df0d12']

@@ -1,4 +1,4 @@
-/** What feb05c69 wrote for real clusters (record.ts). No test here connects to a machine. */
+/** What the releases wrote for real clusters (record.ts). No test here connects to a machine. */
 import { X509Certificate } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -30,171 +30,186 @@ import { reportLister } from '../../src/server/dashboard/reports.js'
 import { compare } from '../../src/steps/edits/compare.js'
 import { readVersions } from '../../src/steps/edits/last-written.js'
 import { newStateForEachTest, root } from '../operate/state-root.js'
-import { backupOf, contents, eventsIn, filesIn, fixture, unpackTo } from './fixtures.js'
+import { backupOf, contents, eventsIn, filesIn, fixture, recordedReleases, unpackTo } from './fixtures.js'
 
 newStateForEachTest()
-const archive = (name: string): string => fixture('feb05c69', `${name}.tar.gz`)
-const jsonIn = (path: string) => JSON.parse(readFileSync(path, 'utf8'))
 
-/** The archives of the kubeadm cluster have the owner's folder, with the state directory in it. */
-const open = (name: string) => {
-  unpackTo(root, archive(name))
-  const [cluster, place] = name.startsWith('lab') ? (['recorded', 'lab'] as const) : (['shop', 'hosts'] as const)
-  if (place === 'hosts') vi.stubEnv('QUORATE_STATE', join(root, 'state'))
-  const before = contents(root)
-  expect(placeOfName(cluster)).toBe(place)
-  expect(contents(root)).toEqual(before)
-  return { state: stateOf(cluster, place), journal: journalOf(cluster, place) }
-}
+describe.each(recordedReleases)('%s', (release) => {
+  const archive = (name: string): string => fixture(release, `${name}.tar.gz`)
+  const jsonIn = (path: string) => JSON.parse(readFileSync(path, 'utf8'))
 
-/** Reads the files of a machine by their paths there. */
-const openMachine = (name: string) => {
-  const folder = unpackTo(join(root, 'machine'), archive(name))
-  const read = async (path: string) => (existsSync(join(folder, path)) ? readFileSync(join(folder, path), 'utf8') : undefined)
-  return { read, recorded: filesIn(join(folder, 'var/lib/quorate/written')).map((path) => `/${path}`) }
-}
+  /** The archives of the kubeadm cluster have the owner's folder, with the state directory in it. */
+  const open = (name: string) => {
+    unpackTo(root, archive(name))
+    const [cluster, place] = name.startsWith('lab') ? (['recorded', 'lab'] as const) : (['shop', 'hosts'] as const)
+    if (place === 'hosts') vi.stubEnv('QUORATE_STATE', join(root, 'state'))
+    const before = contents(root)
+    expect(placeOfName(cluster)).toBe(place)
+    expect(contents(root)).toEqual(before)
+    return { state: stateOf(cluster, place), journal: journalOf(cluster, place) }
+  }
 
-it.each([
-  ['lab', ['up done', 'image load done', 'drill done']],
-  ['lab-interrupted', ['up done', 'image load done', 'drill done', 'up killed']],
-  ['taken-over', ['adopt done', 'adopt done', 'apply done']],
-])('the journal of %s has its runs', (name, runs) => {
-  const events = eventsIn(open(name).journal)
-  const activities = [...new Set(events.map(({ run }) => run))].map((id) =>
-    activityOf(events.filter(({ run }) => run === id).reduce(reduceActivity, undefined), false),
-  )
-  expect(activities.map(({ verb, state }) => `${verb} ${state}`)).toEqual(runs)
-})
+  /** Reads the files of a machine by their paths there. */
+  const openMachine = (name: string) => {
+    const folder = unpackTo(join(root, 'machine'), archive(name))
+    const read = async (path: string) => (existsSync(join(folder, path)) ? readFileSync(join(folder, path), 'utf8') : undefined)
+    return { read, recorded: filesIn(join(folder, 'var/lib/quorate/written')).map((path) => `/${path}`) }
+  }
 
-it.each(['lab', 'adopted', 'taken-over'])('the state %s has its last change with all fields, and no open one', async (name) => {
-  const { state } = open(name)
-  expect(await readApplied(state)).toMatchObject(jsonIn(state.cluster))
-  expect(await readIntended(state)).toBeUndefined()
-  expect(await readObserved(state)).toBeUndefined()
-})
+  it.each([
+    ['lab', ['up done', 'image load done', 'drill done']],
+    ['lab-interrupted', ['up done', 'image load done', 'drill done', 'up killed']],
+    ['taken-over', ['adopt done', 'adopt done', 'apply done']],
+  ])('the journal of %s has its runs', (name, runs) => {
+    const events = eventsIn(open(name).journal)
+    const activities = [...new Set(events.map(({ run }) => run))].map((id) =>
+      activityOf(events.filter(({ run }) => run === id).reduce(reduceActivity, undefined), false),
+    )
+    expect(activities.map(({ verb, state }) => `${verb} ${state}`)).toEqual(runs)
+  })
 
-describe.each([
-  ['lab', ['/etc/haproxy/haproxy.cfg']],
-  ['taken-over', []],
-])('the state %s and its machine cp-1', (name, edited) => {
-  it('have the same keys and certificates, so none is issued again', async () => {
+  it.each(['lab', 'adopted', 'taken-over'])('the state %s has its last change with all fields, and no open one', async (name) => {
     const { state } = open(name)
-    const { cluster, at, authorities, certificates } = await readApplied(state)
-    expect([await authoritiesDigest(state.pki, cluster.etcd), sha256(await exportLeaves(state.pki))]).toEqual([authorities, certificates])
-    const pki = await findPki(state.pki, { now: () => Date.parse(at) })
-    const files = await pki.filesFor(
-      cluster,
-      cluster.machines.find((machine) => machine.name === 'cp-1'),
-    )
-    const keys = files.filter(({ path }) => /^\/etc\/(kubernetes\/(pki\/|encryption-keys)|quorate\/cluster$)/.test(path))
-    expect(keys.map(({ path }) => path)).toEqual(expect.arrayContaining(['/etc/kubernetes/pki/apiserver.key', '/etc/quorate/cluster']))
-    const { read } = openMachine(`${name}-machine`)
-    for (const { path, content } of keys) expect(await read(path), path).toBe(content)
+    expect(await readApplied(state)).toMatchObject(jsonIn(state.cluster))
+    expect(await readIntended(state)).toBeUndefined()
+    expect(await readObserved(state)).toBeUndefined()
   })
 
-  it('tell an edited file from those that the release wrote', async () => {
-    const machine = openMachine(`${name}-machine`)
-    expect(machine.recorded).toEqual(
-      expect.arrayContaining(['/etc/kubernetes/manifests/kube-apiserver.yaml', '/etc/kubernetes/kubeadm.yaml']),
-    )
-    const results = await Promise.all(
-      machine.recorded.map(async (path) => compare(path, { ...(await readVersions(machine, path)), wanted: 'a later version\n' })),
-    )
-    expect(results.flatMap(({ edit }) => edit?.of ?? [])).toEqual(edited)
-    expect(results.filter(({ setAside }) => setAside)).toHaveLength(edited.length)
-  })
-})
-
-describe('the hardened lab', () => {
-  it('has the key of its Secrets', async () => {
-    const { state } = open('lab')
-    const { forms, keys } = await readEncryption(state.pki)
-    expect(keys.map(({ name }) => name)).toEqual(forms)
-    expect(await openMachine('lab-machine').read('/etc/kubernetes/quorate/hardened-encryption.yaml')).toContain(keys[0].secret)
-  })
-
-  it('has its image, with every part', async () => {
-    const { images: folder } = open('lab').state
-    const { images } = await readLoaded(folder)
-    expect(images.map(({ name, parts }) => [name, parts.length])).toEqual([['example.com/app:1', 3]])
-    expect((await readImage(folder, images[0].digest)).top.digest).toBe(images[0].digest)
-    for (const part of images[0].parts) expect(`sha256:${sha256(readFileSync(blobPath(folder, part)))}`).toBe(part)
-  })
-
-  it('continues the change of a killed command, whose lock is free', async () => {
-    const { state } = open('lab-interrupted')
-    expect(await readIntended(state)).toMatchObject({ ...jsonIn(state.intended), generation: 2 })
-    expect((await readApplied(state)).cluster.kubelet).toBeUndefined()
-    expect((await findTarget('recorded', () => {})).cluster.kubelet).toEqual({ config: { maxPods: 99 } })
-    expect(existsSync(lockOf('recorded', 'lab'))).toBe(true)
-    await (await takeLock(lockOf('recorded', 'lab'), 'up', () => new Date())).release()
-  })
-
-  it('has a backup that is listed and opens', async () => {
-    open('lab')
-    expect(await listBackups(fixture('feb05c69'))).toMatchObject([{ cluster: 'recorded' }])
-    expect(Object.keys((await verifyBackup(backupOf('feb05c69'), {})).files)).toContain('encryption-keys.json')
-  })
-
-  it('has a drill that is judged as then, and a report that is listed and drawn', async () => {
-    unpackTo(root, archive('drill'))
-    const drills = drillsOf('recorded', 'lab')
-    const [id] = readdirSync(drills)
-    const stored = parseReport(readFileSync(join(drills, id, 'report.json'), 'utf8'), 'report.json')
-    const { report, complete } = await judgeRun(join(drills, id), {
-      now: Date.parse(stored.startedAt),
-      against: { report: stored, name: 'then' },
+  describe.each([
+    ['lab', ['/etc/haproxy/haproxy.cfg']],
+    ['taken-over', []],
+  ])('the state %s and its machine cp-1', (name, edited) => {
+    it('have the same keys and certificates, so none is issued again', async () => {
+      const { state } = open(name)
+      const { cluster, at, authorities, certificates } = await readApplied(state)
+      expect([await authoritiesDigest(state.pki, cluster.etcd), sha256(await exportLeaves(state.pki))]).toEqual([authorities, certificates])
+      const pki = await findPki(state.pki, { now: () => Date.parse(at) })
+      const files = await pki.filesFor(
+        cluster,
+        cluster.machines.find((machine) => machine.name === 'cp-1'),
+      )
+      const keys = files.filter(({ path }) => /^\/etc\/(kubernetes\/(pki\/|encryption-keys)|quorate\/cluster$)/.test(path))
+      expect(keys.map(({ path }) => path)).toEqual(expect.arrayContaining(['/etc/kubernetes/pki/apiserver.key', '/etc/quorate/cluster']))
+      const { read } = openMachine(`${name}-machine`)
+      for (const { path, content } of keys) expect(await read(path), path).toBe(content)
     })
-    const results = ({ faults }: typeof report) =>
-      faults.map(({ id, verdict, measured, safety }) => [id, verdict, measured, safety.verdict])
-    expect(stored.faults.map((fault) => fault.id)).toEqual(['no-fault', 'etcd-leader-kill', 'quorum-lost'])
-    expect([complete, results(report)]).toMatchObject([true, results(stored)])
-    expect(await reportLister(drills)()).toMatchObject({ reports: [{ id }], troubles: [] })
-    expect(reportHtml(stored)).toContain(stored.faults[1].title)
+
+    it('tell an edited file from those that the release wrote', async () => {
+      const machine = openMachine(`${name}-machine`)
+      expect(machine.recorded).toEqual(
+        expect.arrayContaining(['/etc/kubernetes/manifests/kube-apiserver.yaml', '/etc/kubernetes/kubeadm.yaml']),
+      )
+      const results = await Promise.all(
+        machine.recorded.map(async (path) => compare(path, { ...(await readVersions(machine, path)), wanted: 'a later version\n' })),
+      )
+      expect(results.flatMap(({ edit }) => edit?.of ?? [])).toEqual(edited)
+      expect(results.filter(({ setAside }) => setAside)).toHaveLength(edited.length)
+    })
+  })
+
+  describe('the hardened lab', () => {
+    it('has the key of its Secrets', async () => {
+      const { state } = open('lab')
+      const { forms, keys } = await readEncryption(state.pki)
+      expect(keys.map(({ name }) => name)).toEqual(forms)
+      expect(await openMachine('lab-machine').read('/etc/kubernetes/quorate/hardened-encryption.yaml')).toContain(keys[0].secret)
+    })
+
+    it('has its image, with every part', async () => {
+      const { images: folder } = open('lab').state
+      const { images } = await readLoaded(folder)
+      expect(images.map(({ name, parts }) => [name, parts.length])).toEqual([['example.com/app:1', 3]])
+      expect((await readImage(folder, images[0].digest)).top.digest).toBe(images[0].digest)
+      for (const part of images[0].parts) expect(`sha256:${sha256(readFileSync(blobPath(folder, part)))}`).toBe(part)
+    })
+
+    it('continues the change of a killed command, whose lock is free', async () => {
+      const { state } = open('lab-interrupted')
+      expect(await readIntended(state)).toMatchObject({ ...jsonIn(state.intended), generation: 2 })
+      expect((await readApplied(state)).cluster.kubelet).toBeUndefined()
+      expect((await findTarget('recorded', () => {})).cluster.kubelet).toEqual({ config: { maxPods: 99 } })
+      expect(existsSync(lockOf('recorded', 'lab'))).toBe(true)
+      await (await takeLock(lockOf('recorded', 'lab'), 'up', () => new Date())).release()
+    })
+
+    it('has a backup that is listed and opens', async () => {
+      open('lab')
+      expect(await listBackups(fixture(release))).toMatchObject([{ cluster: 'recorded' }])
+      expect(Object.keys((await verifyBackup(backupOf(release), {})).files)).toContain('encryption-keys.json')
+    })
+
+    it('has a drill that is judged as then, and a report that is listed and drawn', async () => {
+      unpackTo(root, archive('drill'))
+      const drills = drillsOf('recorded', 'lab')
+      const [id] = readdirSync(drills)
+      const stored = parseReport(readFileSync(join(drills, id, 'report.json'), 'utf8'), 'report.json')
+      const { report, complete } = await judgeRun(join(drills, id), {
+        now: Date.parse(stored.startedAt),
+        against: { report: stored, name: 'then' },
+      })
+      const results = ({ faults }: typeof report) =>
+        faults.map(({ id, verdict, measured, safety }) => [id, verdict, measured, safety.verdict])
+      expect(stored.faults.map((fault) => fault.id)).toEqual(['no-fault', 'etcd-leader-kill', 'quorum-lost'])
+      expect([complete, results(report)]).toMatchObject([true, results(stored)])
+      expect(await reportLister(drills)()).toMatchObject({ reports: [{ id }], troubles: [] })
+      expect(reportHtml(stored)).toContain(stored.faults[1].title)
+    })
+  })
+
+  describe('the cluster of kubeadm', () => {
+    it('is only observed at first, with its credentials', async () => {
+      const { state } = open('observed')
+      const { cluster, observed, credentials } = jsonIn(state.observed)
+      const found = await readObserved(state)
+      expect(found).toMatchObject({ cluster: { ...cluster, observed }, credentials })
+      expect(found.cluster.machines.map(({ name }) => name)).toEqual(['cp-1', 'w-1'])
+      expect(new X509Certificate(found.credentials.api.cert).checkIssued(new X509Certificate(found.credentials.api.ca))).toBe(true)
+      await expect(findTarget('shop', () => {})).rejects.toMatchObject({ problem: { code: problemCodes['cluster-only-observed'] } })
+    })
+
+    it('waits for its takeover after adopt', async () => {
+      const { state } = open('adopted')
+      const takeover = await readTakeover(state)
+      expect(takeover).toEqual(jsonIn(join(state.dir, 'takeover.json')))
+      expect(takeover.machines.map(({ name }) => name)).toEqual(['cp-1', 'w-1'])
+    })
+
+    it.each(['adopted', 'taken-over'])('has a file that describes it when %s', async (name) => {
+      const withoutDns = () => expect.unreachable('the address of each host is recorded')
+      const { state } = open(name)
+      const { cluster, problems } = await loadClusterFile(join(root, 'shop.yaml'), findRecordedHost('hosts', withoutDns))
+      expect(problems.filter(({ severity }) => severity === 'error')).toEqual([])
+      // The record has the full paths of the files that the cluster file names.
+      const recorded = JSON.stringify((await readApplied(state)).cluster).replace(/\/var\/tmp\/quorate-lab-\w+\/owner-\w+/g, root)
+      expect(cluster).toEqual(JSON.parse(recorded))
+    })
+
+    it('has the same record and certificates on its control plane after the takeover', async () => {
+      const { state } = open('taken-over')
+      const { read } = openMachine('taken-over-machine')
+      const applied = await readApplied(state)
+      expect(await readTakeover(state)).toBeUndefined()
+      expect(parseChange(await read(appliedPath), appliedPath)).toEqual(applied)
+      expect(parseChange(await read(intendedPath), intendedPath).generation).toBe(applied.generation)
+      expect(await read(sharedLeavesPath)).toBe(await exportLeaves(state.pki))
+    })
+
+    it('has the backup from before the takeover', async () => {
+      const { state } = open('taken-over')
+      const manifest = await verifyBackup(join(state.dir, 'snapshots/before-takeover.tar.gz.age'), {})
+      expect(manifest).toMatchObject({ cluster: 'shop', place: 'hosts', versions: { kubernetes: 'v1.34.3' } })
+    })
   })
 })
 
-describe('the cluster of kubeadm', () => {
-  it('is only observed at first, with its credentials', async () => {
-    const { state } = open('observed')
-    const { cluster, observed, credentials } = jsonIn(state.observed)
-    const found = await readObserved(state)
-    expect(found).toMatchObject({ cluster: { ...cluster, observed }, credentials })
-    expect(found.cluster.machines.map(({ name }) => name)).toEqual(['cp-1', 'w-1'])
-    expect(new X509Certificate(found.credentials.api.cert).checkIssued(new X509Certificate(found.credentials.api.ca))).toBe(true)
-    await expect(findTarget('shop', () => {})).rejects.toMatchObject({ problem: { code: problemCodes['cluster-only-observed'] } })
-  })
+it('a record of 18df0d12 keeps dual stack and the version of etcd', async () => {
+  unpackTo(root, fixture('18df0d12', 'lab.tar.gz'))
+  const { cluster } = await readApplied(stateOf('recorded', 'lab'))
 
-  it('waits for its takeover after adopt', async () => {
-    const { state } = open('adopted')
-    const takeover = await readTakeover(state)
-    expect(takeover).toEqual(jsonIn(join(state.dir, 'takeover.json')))
-    expect(takeover.machines.map(({ name }) => name)).toEqual(['cp-1', 'w-1'])
-  })
-
-  it.each(['adopted', 'taken-over'])('has a file that describes it when %s', async (name) => {
-    const withoutDns = () => expect.unreachable('the address of each host is recorded')
-    const { state } = open(name)
-    const { cluster, problems } = await loadClusterFile(join(root, 'shop.yaml'), findRecordedHost('hosts', withoutDns))
-    expect(problems.filter(({ severity }) => severity === 'error')).toEqual([])
-    // The record has the full paths of the files that the cluster file names.
-    const recorded = JSON.stringify((await readApplied(state)).cluster).replace(/\/var\/tmp\/quorate-lab-\w+\/owner-\w+/g, root)
-    expect(cluster).toEqual(JSON.parse(recorded))
-  })
-
-  it('has the same record and certificates on its control plane after the takeover', async () => {
-    const { state } = open('taken-over')
-    const { read } = openMachine('taken-over-machine')
-    const applied = await readApplied(state)
-    expect(await readTakeover(state)).toBeUndefined()
-    expect(parseChange(await read(appliedPath), appliedPath)).toEqual(applied)
-    expect(parseChange(await read(intendedPath), intendedPath).generation).toBe(applied.generation)
-    expect(await read(sharedLeavesPath)).toBe(await exportLeaves(state.pki))
-  })
-
-  it('has the backup from before the takeover', async () => {
-    const { state } = open('taken-over')
-    const manifest = await verifyBackup(join(state.dir, 'snapshots/before-takeover.tar.gz.age'), {})
-    expect(manifest).toMatchObject({ cluster: 'shop', place: 'hosts', versions: { kubernetes: 'v1.34.3' } })
+  expect(cluster).toMatchObject({
+    endpoint: { ipv6Address: 'fd00:10:99::10' },
+    network: { ipv6: { podSubnet: 'fd00:10:244::/48', serviceSubnet: 'fd00:10:96::/112' } },
+    etcd: { version: '3.6' },
+    machines: [1, 2, 3].map((n) => ({ ipv6Address: `fd00:10:99::2${n}` })),
   })
 })

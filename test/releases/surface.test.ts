@@ -6,7 +6,7 @@ import { commands, groups } from '../../src/cli/table.js'
 import { formerTimings } from '../../src/config/former-values.js'
 import { formerCodes } from '../../src/model/codes/releases.js'
 import { newStateForEachTest, root } from '../operate/state-root.js'
-import { eventsIn, filesIn, fixture, unpackTo } from './fixtures.js'
+import { eventsIn, filesIn, fixture, recordedReleases, unpackTo } from './fixtures.js'
 import { stepLine } from './running-surface.js'
 import { surfaceOf } from './surface.js'
 
@@ -18,13 +18,15 @@ beforeAll(async () => {
   for (const former of formerTimings.keys()) present.add(`value .spec.timing ${former}`)
 })
 
-it.each(['713051b', '91f987d', 'feb05c69'])('nothing that %s offered was removed', (release) => {
+it.each(['713051b', '91f987d', ...recordedReleases])('nothing that %s offered was removed', (release) => {
   const offered = readFileSync(fixture(release, 'surface.txt'), 'utf8')
   expect(offered.split('\n').filter((line) => line !== '' && !present.has(line))).toEqual([])
 })
 
-it.each(['lab-interrupted', 'taken-over'])('the steps in the journal of %s by feb05c69 keep their names', (name) => {
-  const journals = filesIn(unpackTo(root, fixture('feb05c69', `${name}.tar.gz`))).filter((path) => path.endsWith('.ndjson'))
+const withJournals = recordedReleases.flatMap((release) => ['lab-interrupted', 'taken-over'].map((name) => [name, release]))
+
+it.each(withJournals)('the steps in the journal of %s by %s keep their names', (name, release) => {
+  const journals = filesIn(unpackTo(root, fixture(release, `${name}.tar.gz`))).filter((path) => path.endsWith('.ndjson'))
   const steps = journals.flatMap((path) => eventsIn(join(root, path))).flatMap((event) => ('step' in event ? [event.step] : []))
   expect(steps).toContain('control-plane/start/cp-1')
   expect(steps.filter((step) => !present.has(stepLine(step)))).toEqual([])
