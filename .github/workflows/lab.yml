@@ -4,7 +4,7 @@ name: Lab on Ubuntu
 
 on:
   schedule:
-    - cron: '23 4 * * 1'
+    - cron: "23 4 * * 1"
   workflow_dispatch:
 
 permissions:

@@ -21,7 +21,7 @@ jobs:
       fail-fast: false
       matrix:
         # The oldest supported version, and a recent one with long-term support.
-        node: ['20.19', '24']
+        node: ["20.19", "24"]
     steps:
       - uses: actions/checkout@v5
         with:
