@@ -52,22 +52,22 @@ it('a new cluster has CoreDNS on its workers', async () => {
 })
 
 it('a replica runs on the control plane while a worker is drained', async () => {
-  await lab.ok(['machine', 'drain', 'w-1', '--file', file])
+  await lab.ok(['machine', 'drain', 'w-1', file])
   await expect.poll(dnsNodes).toEqual(['cp-1', 'w-2'])
 
-  await lab.ok(['machine', 'uncordon', 'w-1', '--file', file])
+  await lab.ok(['machine', 'uncordon', 'w-1', file])
   expect(await dnsNodes()).toEqual(workers)
 })
 
 it('it returns to a worker that has rebooted', async () => {
-  await lab.ok(['machine', 'reboot', 'w-2', '--file', file])
+  await lab.ok(['machine', 'reboot', 'w-2', file])
 
   expect(await dnsNodes()).toEqual(workers)
 })
 
 it('both replicas run on the control plane while the workers are tainted, and check says so', async () => {
   await kubectl('taint', 'node', ...workers, 'gpu=yes:NoSchedule')
-  await lab.ok(['machine', 'reboot', ...workers, '--file', file])
+  for (const worker of workers) await lab.ok(['machine', 'reboot', worker, file])
 
   expect(await dnsNodes()).toEqual(['cp-1', 'cp-1'])
   expect((await lab.ok(['check', file])).out).toContain('CoreDNS runs on cp-1')

@@ -5,6 +5,7 @@ import { initText } from '../../src/config/init.js'
 import { loadCluster } from '../../src/config/load.js'
 import { addonStage } from '../../src/features/addons/plan.js'
 import { type BalancerKind, balancerKinds, type Cluster } from '../../src/model/cluster.js'
+import { finalChecks } from '../../src/operate/change/dns-placement.js'
 import { planTree, runTree } from '../../src/operate/change/engine.js'
 import { recordApplied } from '../../src/operate/state/applied.js'
 import { expand } from '../../src/plan/expand.js'
@@ -30,8 +31,8 @@ const clusters = fc
 
 describe('the tree of phases', () => {
   it('has work for every phase, and no work without a phase', () => {
-    const phases = [...bootstrap, addonStage].flatMap((stage) => stage.phases.map((p) => p.id)).filter((id) => id !== 'claims/hold')
-    expect(Object.keys(stepWork).sort()).toEqual(phases.sort())
+    const phases = [...bootstrap, addonStage].flatMap((stage) => stage.phases.map((p) => p.id))
+    expect(Object.keys({ ...stepWork, ...finalChecks({}, {}) }).sort()).toEqual(phases.sort())
   })
 
   it('orders every phase after its dependencies, in any cluster', () => {

@@ -7,8 +7,8 @@ const src = resolve(import.meta.dirname, '../../src')
 /** The managers, the values of `spec.balancer`, and code about the programs on other people's hosts. */
 const mayAsk =
   /^(virtual-ip|doctor|discover|features\/takeover\/adopt)\/|^(model\/(cluster|proxy|survey|observation)|config\/defaults|operate\/reconcile\/observed-files|features\/takeover\/steps\/balancers)\.ts$/
-/** Texts for users, and a unit whose `Before=` is the same in all clusters. */
-const mayName = /^(model\/codes|cli\/commands)\/|^features\/\w+\/problems\.ts$|^(config\/(init|v1alpha1)|render\/routes)\.ts$/
+/** Texts for users, the words of logs, and a unit whose `Before=` is the same in all clusters. */
+const mayName = /^(model\/codes|cli\/commands|log-filter)\/|^features\/\w+\/problems\.ts$|^(config\/(init|v1alpha1)|render\/routes)\.ts$/
 
 const names = /keepalived|pacemaker|corosync/i
 const questions = [
