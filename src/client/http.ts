@@ -1,7 +1,9 @@
 import { type IncomingHttpHeaders, type IncomingMessage, request as startRequest } from 'node:http'
 import type { PeerCertificate } from 'node:tls'
 import { reasonOf } from '../base/reason.js'
+import { discardError } from '../base/trace.js'
 import { type CallState, type Endpoint, EndpointAgent } from './connection.js'
+import { traceRequest } from './trace-request.js'
 import { type Phase, TransportError } from './transport.js'
 
 export interface CallOptions {
@@ -81,7 +83,10 @@ export class HttpClient {
       // If the virtual IP has moved, all other connections are broken too, and each shows that only when it is used.
       this.#agent.closeIdle()
       // A server may close an idle connection just when a request starts. Nothing was processed, so the request is sent once more.
-      if (repeatable && error.reused) return await this.#once(options)
+      if (repeatable && error.reused) {
+        discardError(error)
+        return await this.#once(options)
+      }
       throw error
     }
   }
@@ -178,6 +183,8 @@ export class HttpClient {
       call: state,
     } as object)
 
+    const span = traceRequest(this.endpoint, options.method, options.path)
+    let status: number | undefined
     let verdict: Error | undefined
     let settle: (error: Error) => void = () => {}
     const end = (error: Error) => {
@@ -195,19 +202,25 @@ export class HttpClient {
     options.signal?.addEventListener('abort', onAbort, { once: true })
     const disarm = () => clearTimeout(timer)
     const done = () => {
+      span?.end(`status ${status}`)
       disarm()
       options.signal?.removeEventListener('abort', onAbort)
     }
-    const explain = (error: unknown): unknown => verdict ?? fail(state.phase, reasonOf(error), { cause: error })
+    const explain = (error: unknown): unknown => {
+      const failure = verdict ?? fail(state.phase, reasonOf(error), { cause: error })
+      span?.fail(failure)
+      return failure
+    }
 
     return new Promise((resolve, reject) => {
       settle = (error) => {
+        span?.fail(error)
         done()
         reject(error)
       }
       request.on('error', (error) => {
-        done()
         reject(explain(error))
+        done()
       })
       request.on('socket', () => {
         state.phase = 'write'
@@ -217,6 +230,7 @@ export class HttpClient {
       })
       request.on('response', (answer) => {
         state.phase = 'body'
+        status = answer.statusCode
         resolve({ answer, reused: request.reusedSocket, startedAt, done, disarm, extend: () => timer.refresh(), explain, expire })
       })
       request.end(body)

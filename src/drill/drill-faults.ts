@@ -1,4 +1,5 @@
 import { monotonicMs } from '../base/clock.js'
+import { fallBackTo } from '../base/trace.js'
 import type { FaultSpec } from '../faults/fault.js'
 import { randomOf } from '../faults/random.js'
 import { recordFault } from '../history/store.js'
@@ -61,9 +62,12 @@ export const drillFaults = async (
     // Another wait would only prolong the overload.
     const overload = planned.control === 'must-hold' && failureOf(environment, planned, record.redundancy.claims, options)
     if (overload) return overload.problem
-    if (record.undoProof.proven && (record.redundancy.back || options.force)) continue
-    const lasting = await repair(environment, planned, options)
+
+    const isReverted = record.undoProof.proven && (record.redundancy.back || options.force)
+    const lasting = isReverted ? undefined : await repair(environment, planned, options)
     if (lasting) return lasting.problem
+
+    if (options.accepted.size === 0) await environment.restoreDns?.(options.signal)
   }
   return ended === undefined ? undefined : problemError('load-client-ended', { reason: ended }).problem
 }
@@ -165,7 +169,9 @@ const requireRecovered = async (
   options: FaultsOptions,
 ): Promise<ProblemError | undefined> => {
   // Throws only after an abort.
-  const waited = await environment.waitForClaims(repairedWithinMs, options.signal, excusedOf(environment, options)).catch(() => undefined)
+  const waited = await environment
+    .waitForClaims(repairedWithinMs, options.signal, excusedOf(environment, options))
+    .catch(fallBackTo(undefined))
   return failureOf(environment, after, waited?.results ?? [], options)
 }
 

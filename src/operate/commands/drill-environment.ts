@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { cpus, release, totalmem } from 'node:os'
 import { suspendedMs } from '../../base/clock.js'
+import { fallBackTo } from '../../base/trace.js'
 import { checkCluster, checkWhenCalm } from '../../check/run-checks.js'
 import { waitForClaims } from '../../check/wait.js'
 import type { DrillEnvironment } from '../../drill/environment.js'
@@ -25,6 +26,7 @@ import type { ComputerFacts } from '../../report/drill-report.js'
 import type { Session } from '../access/session.js'
 import { observing } from '../change/claims-work.js'
 import { measuredCluster } from '../change/measured-cluster.js'
+import { trackDnsPlacement } from './drill-dns.js'
 
 /** A long interval, because checks take processor time that the cluster needs to recover. */
 const claimsEveryMs = 1000
@@ -32,7 +34,7 @@ const claimsEveryMs = 1000
 const removalMs = 60_000
 
 const computerFacts = async (lab: boolean): Promise<ComputerFacts> => {
-  const system = await readFile('/etc/os-release', 'utf8').catch(() => '')
+  const system = await readFile('/etc/os-release', 'utf8').catch(fallBackTo(''))
   return {
     lab,
     cpus: cpus().length,
@@ -70,15 +72,17 @@ export const drillEnvironment = async (session: Session, scope: DrillScope, prob
   const run = newRun()
   const namespace = namespaceOf(run)
   const { kernels, ...tools } = await inspect(scope)
+  const dns = await trackDnsPlacement(session.ctx, () => dnsNodes(connections.anyServer))
   return {
     cluster,
     timing: session.ctx.timing,
     computer: await computerFacts(lab !== undefined),
     kernels,
-    ...(lab ? {} : { hostsNow: async () => ({ ...tools, dns: await dnsNodes(connections.anyServer).catch(() => []) }) }),
+    ...(lab ? {} : { hostsNow: async () => ({ ...tools, dns: await dnsNodes(connections.anyServer).catch(fallBackTo([])) }) }),
     suspendedMs,
     mayHold: hasVirtualIp(cluster) ? balancers(cluster).map((m) => m.name) : [],
-    predict: (spec) => predictFault(spec, cluster),
+    predict: (spec) => predictFault(spec, cluster, { dnsOnControlPlane: dns.isOnControlPlane }),
+    restoreDns: dns.restore,
     check: (only) => (only ? checkCluster({ ...looking, only }) : checkWhenCalm(looking)),
     waitForClaims: (deadlineMs, signal, excused) => {
       const accepts = ({ id, verdict }: CheckResult): boolean => verdict === 'True' || excused?.has(id) === true
