@@ -60,6 +60,30 @@ describe('links', () => {
     const linked = new Set(pages.flatMap((page) => linksOf(page).flatMap(({ file }) => (file === page ? [] : file))))
     expect(pages.filter((page) => !linked.has(page) && page !== 'README.md')).toEqual([])
   })
+
+  it('of the index lead to every page in docs/', () => {
+    const index = 'docs/README.md'
+    const listed = linksOf(index).map(({ file }) => file)
+    const expected = pages.filter((page) => page.startsWith('docs/') && page !== index)
+
+    expect(expected.filter((page) => !listed.includes(page))).toEqual([])
+  })
+})
+
+it('the README has at most 900 words', () => {
+  const words = textOf('README.md').trim().split(/\s+/)
+  expect(words.length).toBeLessThanOrEqual(900)
+})
+
+it('the changelog of each release after the first begins with what its next apply restarts', () => {
+  const sections = textOf('CHANGELOG.md').split(/^## /m).slice(1, -1)
+  const releases = sections.filter((section) => !section.startsWith('Unreleased'))
+  expect(releases.length).toBeGreaterThan(0)
+
+  for (const release of releases) {
+    const [heading, opening] = release.split('\n\n')
+    expect(opening, heading).toMatch(/^\*\*The next `apply` restarts\*\* /)
+  }
 })
 
 it('docs/reference/benchmarks.md shows the results in bench/results, in at most 150 lines', () => {
