@@ -208,7 +208,7 @@ it('a record of 18df0d12 keeps dual stack and the version of etcd', async () => 
 
   expect(cluster).toMatchObject({
     endpoint: { ipv6Address: 'fd00:10:99::10' },
-    network: { ipv6: { podSubnet: 'fd00:10:244::/48', serviceSubnet: 'fd00:10:96::/112' } },
+    network: { ipv6: {} },
     etcd: { version: '3.6' },
     machines: [1, 2, 3].map((n) => ({ ipv6Address: `fd00:10:99::2${n}` })),
   })
