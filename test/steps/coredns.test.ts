@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { predictFault } from '../../src/drill/predict.js'
 import { faultTable } from '../../src/faults/table.js'
 import { corednsObjects } from '../../src/render/coredns.js'
+import { isRollingOut } from '../../src/steps/coredns/deployment.js'
 import { findPreemptedNode } from '../../src/steps/coredns/preemption.js'
 import { chooseReplicaToMove } from '../../src/steps/coredns/rebalance.js'
 import { demo } from '../demo.js'
@@ -86,4 +87,16 @@ describe('a replica of CoreDNS', () => {
     expect(predictFault(fault, demo).budgets.DNS).toBe(0)
     expect(predictFault(fault, demo, { dnsOnControlPlane: true }).budgets.DNS).toBeNull()
   })
+})
+
+it.each([
+  ['the controller has not seen the change', true, { observedGeneration: 1 }],
+  ['a previous pod still runs', true, { updatedReplicas: 1 }],
+  ['the last new pod is starting', true, { readyReplicas: 1 }],
+  ['all new pods are ready', false, {}],
+  ['a replica has failed since', false, { readyReplicas: 1, conditions: [{ reason: 'NewReplicaSetAvailable' }] }],
+])('if %s, a rollout is in progress: %s', (_, expected, difference) => {
+  const status = { observedGeneration: 2, replicas: 2, updatedReplicas: 2, readyReplicas: 2, conditions: [{ reason: 'ReplicaSetUpdated' }] }
+
+  expect(isRollingOut({ metadata: { generation: 2 }, spec: { replicas: 2 }, status: { ...status, ...difference } })).toBe(expected)
 })

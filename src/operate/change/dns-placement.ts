@@ -1,6 +1,6 @@
 import { askApiServer } from '../../drain/access.js'
 import { askApi } from '../../steps/ask-api.js'
-import { findDeployment, isRollingOut, waitForDeployment } from '../../steps/coredns/deployment.js'
+import { findDeployment, hasOutdatedPods, isRollingOut, waitForDeployment } from '../../steps/coredns/deployment.js'
 import { findReplicaToMove, rebalanceCoredns } from '../../steps/coredns/rebalance.js'
 import type { StepWork } from '../../steps/step.js'
 import type { Session } from '../access/session.js'
@@ -28,7 +28,8 @@ const dnsPlacementWork = ({ excused }: Session, checks: StepWork): StepWork => (
   run: async (ctx, machine) => {
     const deployment = await askApiServer(ctx, findDeployment)
     if (deployment && isRollingOut(deployment)) {
-      await waitForDeployment(ctx, (current) => !isRollingOut(current))
+      // Only the checks know how many replicas can be ready while nodes are cordoned.
+      await waitForDeployment(ctx, (current) => !hasOutdatedPods(current))
       await checks.run(ctx, machine)
     }
 

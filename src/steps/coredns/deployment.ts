@@ -15,7 +15,13 @@ export interface Deployment extends KubernetesObject {
     paused?: boolean
     template: { metadata: { labels?: Record<string, string>; annotations?: Record<string, string> }; spec: NonNullable<Pod['spec']> }
   }
-  status: { observedGeneration?: number; replicas?: number; updatedReplicas?: number; readyReplicas?: number }
+  status: {
+    observedGeneration?: number
+    replicas?: number
+    updatedReplicas?: number
+    readyReplicas?: number
+    conditions?: { reason?: string }[]
+  }
 }
 
 export const findDeployment = (client: NodeClient): Promise<Deployment | undefined> =>
@@ -30,9 +36,17 @@ export const listCorednsPods = async (client: NodeClient): Promise<Pod[]> => {
 }
 
 /** Whether the Deployment still has to replace pods of a previous template. */
-export const isRollingOut = ({ metadata, spec, status }: Deployment): boolean => {
+export const hasOutdatedPods = ({ metadata, spec, status }: Deployment): boolean => {
   if (spec.paused) return false
   return status.observedGeneration !== metadata.generation || (status.replicas ?? 0) > (status.updatedReplicas ?? 0)
+}
+
+/** Also true while the last new pod starts, but not if a replica fails long after a rollout. */
+export const isRollingOut = (deployment: Deployment): boolean => {
+  const { readyReplicas = 0, conditions = [] } = deployment.status
+  const isProgressing = conditions.some(({ reason }) => reason === 'ReplicaSetUpdated')
+
+  return hasOutdatedPods(deployment) || (isProgressing && readyReplicas < deployment.spec.replicas)
 }
 
 /** Waits for a state of the Deployment for as long as it replaces pods. Throws coredns-not-updated. */
