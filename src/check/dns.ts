@@ -11,11 +11,13 @@ const isCoreDns = ({ namespace, name, labels }: PodFacts): boolean =>
   namespace === 'kube-system' && labels['k8s-app'] === 'kube-dns' && name.startsWith(`coredns-${labels['pod-template-hash'] ?? ''}`)
 
 /** The note for replicas that run on control planes, although the cluster has workers for them. */
-const describeFallback = (cluster: Cluster, dnsNodes: readonly string[]): string | undefined => {
+const describeFallback = (cluster: Cluster, dnsNodes: readonly string[], readyReplicas: number): string | undefined => {
   const fallbacks = dnsNodes.filter((node) => controlPlanes(cluster).some(({ name }) => name === node))
   if (fallbacks.length === 0 || !prefersDnsOnWorkers(cluster)) return undefined
 
-  return `CoreDNS runs on ${listed(fallbacks)}, so DNS queries would fail while all control planes are down. Once a worker can take it, applying the cluster file moves it back`
+  const risk = `CoreDNS runs on ${listed(fallbacks)}, so DNS queries would fail while all control planes are down`
+  // quorate never moves the only replica, because DNS would be down meanwhile.
+  return readyReplicas > 1 ? `${risk}. Once a worker can take it, applying the cluster file moves it back` : risk
 }
 
 const replicas = defineClaim({
@@ -43,7 +45,7 @@ const replicas = defineClaim({
       return broken('coredns-replicas-missing', `all replicas run on ${listed(machines)}`, machines[0] ? { machine: machines[0] } : {})
     const isAlone = machines.length === 1 && nodes(cluster).length > 1 && dnsReplicasOf(cluster) > 1
     const passed = withNote(held(`${ready} on ${listed(machines)}`), isAlone ? `CoreDNS runs only on ${listed(machines)}` : undefined)
-    return withNote(passed, describeFallback(cluster, machines))
+    return withNote(passed, describeFallback(cluster, machines, ready))
   },
 })
 

@@ -97,6 +97,15 @@ describe('what an owner may do is no failure', () => {
       },
     ],
     [
+      'the only replica of CoreDNS runs on a control plane, from which no command moves it',
+      /while all control planes are down$/,
+      (o, live) => {
+        remove(o, /coredns-1/)
+        podOf(o, 'coredns-0').node = 'cp-1'
+        live.dnsScale = 1
+      },
+    ],
+    [
       'an autoscaler wants more replicas than have a place',
       /^$/,
       (o, live) => {
