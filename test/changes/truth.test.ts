@@ -88,7 +88,7 @@ describe('check', () => {
     await kubectl(file, 'wait', 'quota/none', '-n', 'quorate-system', '--for=jsonpath={.status.hard.pods}=0', '--timeout=120s')
     await kubectl(file, 'scale', 'deployment/coredns', '-n', 'kube-system', '--replicas=1')
     await kubectl(file, 'taint', 'node', 'w-2', 'dedicated=db:NoExecute')
-    // CoreDNS runs only on workers.
+    // CoreDNS prefers workers.
     const nodesOfDns = ['get', 'pods', '-n', 'kube-system', '-l', 'k8s-app=kube-dns', '-o', 'jsonpath={..nodeName}']
     await expect.poll(async () => (await kubectl(file, ...nodesOfDns)).out, patiently).toBe('w-1')
     await kubectl(file, 'cordon', 'w-1')
