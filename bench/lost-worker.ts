@@ -1,6 +1,6 @@
 import { join } from 'node:path'
+import type { FaultReport } from '../src/drill/report/drill-report.js'
 import { packageFile } from '../src/package.js'
-import type { FaultReport } from '../src/report/drill-report.js'
 import { imageArchives } from '../test/in-use/images.js'
 import { measure } from './support/command.js'
 import { drill } from './support/drills.js'

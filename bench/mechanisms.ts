@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { initText } from '../src/config/init.js'
-import type { FaultReport } from '../src/report/drill-report.js'
+import type { FaultReport } from '../src/drill/report/drill-report.js'
 import { drill, inWords, quorate, rowOf } from './support/drills.js'
 import { columns, notMeasured } from './support/figures.js'
 import { coldStart, endedWatches, onMachinesOf, processorShare, restoredRoutes } from './support/on-machines.js'

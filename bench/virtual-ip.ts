@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { pause } from '../src/base/clock.js'
 import { initText } from '../src/config/init.js'
-import type { FaultReport } from '../src/report/drill-report.js'
+import type { FaultReport } from '../src/drill/report/drill-report.js'
 import { drill, quorate, requireRow } from './support/drills.js'
 import { columns, median } from './support/figures.js'
 import { withScratch } from './support/scratch.js'

@@ -1,6 +1,6 @@
 // Bundles each program in a folder of compiled modules into one file, and the parts that it loads later. Replaces DIST/cli/main.js and so
 // on, and keeps the single modules for the library. Reading hundreds of small files would take most of the time of a short command.
-// The page of the dashboard is bundled from src/page into DIST/page/app.js and app.css.
+// The page of the dashboard is bundled from src/dashboard/page into DIST/page/app.js and app.css.
 // DIST/THIRD-PARTY.txt lists the bundled packages with their licences.
 //   node scripts/bundle-programs.mjs DIST
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -26,13 +26,13 @@ const bundlePage = async (source) => {
   if (!existsSync(source)) return []
   const page = await rolldown({ input: join(source, 'app.tsx'), platform: 'browser', tsconfig: join(source, 'tsconfig.json') })
   const written = await page.write({ file: join(dist, 'page/app.js'), format: 'iife', minify: true })
-  const { colours } = await import(pathToFileURL(join(dist, 'report/html/style.js')).href)
+  const { colours } = await import(pathToFileURL(join(dist, 'drill/report/html/style.js')).href)
   const own = readdirSync(source).filter((name) => name.endsWith('.css'))
   const sheets = [new URL(import.meta.resolve('uplot/dist/uPlot.min.css')), ...own.sort().map((name) => join(source, name))]
   writeFileSync(join(dist, 'page/app.css'), [colours, ...sheets.map((file) => readFileSync(file, 'utf8'))].join('\n'))
   return written.output
 }
-const page = await bundlePage(join(import.meta.dirname, '../src/page'))
+const page = await bundlePage(join(import.meta.dirname, '../src/dashboard/page'))
 
 const within = `${sep}node_modules${sep}`
 const packageOf = (module) => {

@@ -6,7 +6,7 @@ const src = resolve(import.meta.dirname, '../src')
 
 /** Ranks from outside to inside. A folder imports only folders of its own rank or further down. */
 const ranks: readonly (readonly string[])[] = [
-  ['index', 'cli', 'server', 'page'],
+  ['index', 'cli', 'dashboard'],
   ['operate'],
   ['adopt'],
   ['drill', 'advise'],
@@ -32,10 +32,11 @@ interface Arrow {
   line: number
 }
 
-/** The parts of a feature have the names of the folders to whose rank they belong. */
+/** The parts of a feature have the names of the folders to whose rank they belong. The parts of drill/ have ranks of their own. */
 const folderOf = (file: string): string => {
   const [first = ''] = relative(src, file)
     .replace(/^features\/[\w-]+\//, '')
+    .replace(/^drill\/(?=(faults|history|probes|report)\/)/, '')
     .split(/[/.]/)
   return ['problems', 'settings'].includes(first) ? 'model' : first
 }

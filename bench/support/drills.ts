@@ -1,9 +1,9 @@
 import { createInterface } from 'node:readline'
+import { readRun } from '../../src/drill/history/store.js'
 import { judgeRecorded } from '../../src/drill/judge-fault.js'
-import { readRun } from '../../src/history/store.js'
+import type { FaultReport, ProbeResult } from '../../src/drill/report/drill-report.js'
+import { controlsOf } from '../../src/drill/report/verdict.js'
 import type { EventBody } from '../../src/model/event.js'
-import type { FaultReport, ProbeResult } from '../../src/report/drill-report.js'
-import { controlsOf } from '../../src/report/verdict.js'
 import { start } from './command.js'
 import { median } from './figures.js'
 

@@ -1,8 +1,8 @@
 import { connect } from 'node:tls'
 import { until } from '../../src/base/until.js'
 import type { KubernetesObject } from '../../src/client/kubernetes-object.js'
+import type { MeasuredCluster } from '../../src/drill/probes/measured-cluster.js'
 import { balancers, controlPlanes, type MachineSpec, nodes } from '../../src/model/cluster.js'
-import type { MeasuredCluster } from '../../src/probes/measured-cluster.js'
 
 /** Events since the start of a cluster. They come from its own counters and logs, because samples miss events while it is slow. */
 export type Counters = Record<'etcdLeader' | 'controllers' | 'virtualIp' | 'restarts' | 'gates' | 'deadNodes', number>

@@ -1,13 +1,25 @@
 // Which test file belongs to which project of vitest.
 import { readdirSync } from 'node:fs'
 
-/** Folders of test/ whose tests create machines. Each is a project. */
-export const machineProjects = ['in-use', 'lab', 'changes', 'vm', 'vm-drill', 'whole-drill', 'years', 'known-problems']
+/** The directories of test/ whose tests create machines, each with its project. */
+const machineProjectByDirectory = {
+  'in-use': 'in-use',
+  e2e: 'lab',
+  changes: 'changes',
+  vm: 'vm',
+  'vm-drill': 'vm-drill',
+  'whole-drill': 'whole-drill',
+  years: 'years',
+  'known-problems': 'known-problems',
+}
+
+export const machineProjects = Object.values(machineProjectByDirectory)
 
 /** The project of a file, by its path from the root of the clone. */
 export const projectOf = (file) => {
   const folder = file.split('/')[1]
-  if (machineProjects.includes(folder) || folder === 'package') return folder
+  if (folder in machineProjectByDirectory) return machineProjectByDirectory[folder]
+  if (folder === 'package') return folder
   if (/^test\/backup\/bucket(-rules)?\.real\.test\.ts$/.test(file)) return 's3'
   if (/^test\/real\/(suites|pacemaker-files|without-root)\.test\.ts$/.test(file)) return 'debian'
   if (folder === 'real' || file.endsWith('.real.test.ts')) return 'real'

@@ -77,8 +77,8 @@ const basic = ['lint', 'types', 'unit']
 
 const integration = ['system', 'guest', 'package', 'real']
 
-/** The files of test/lab that prove most for their time. */
-const e2e = ['killed', 'life-on-hosts', 'machine-contract', 'takeover'].map((name) => `test/lab/${name}.test.ts`)
+/** The files of test/e2e that prove most for their time. */
+const e2e = ['killed', 'life-on-hosts', 'machine-contract', 'takeover'].map((name) => `test/e2e/${name}.test.ts`)
 
 export const sets = {
   basic,

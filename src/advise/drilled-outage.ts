@@ -1,5 +1,5 @@
-import type { DrillReport, FaultReport } from '../report/drill-report.js'
-import { returnedInTime } from '../report/verdict.js'
+import type { DrillReport, FaultReport } from '../drill/report/drill-report.js'
+import { returnedInTime } from '../drill/report/verdict.js'
 import type { KnownOutage } from './advice.js'
 
 /** The faults of a drill that take a whole control plane or balancer away, without and with notice. */

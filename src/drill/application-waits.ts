@@ -2,7 +2,7 @@ import { monotonicMs, pause } from '../base/clock.js'
 import { controllersTakeoverMs, nodeNotReadyMs } from '../config/outage/cluster-parts.js'
 import type { MachineSpec, Role } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
-import type { Measurement } from '../probes/measurement.js'
+import type { Measurement } from './probes/measurement.js'
 
 /** From a node that is not ready to the rules of all other nodes: its pods, the EndpointSlices and kube-proxy follow in turn. */
 const endpointsMs = 5000

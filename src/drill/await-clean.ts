@@ -1,6 +1,6 @@
 import { monotonicMs, pause } from '../base/clock.js'
-import { windowsOf } from '../probes/measure.js'
-import type { Measurement } from '../probes/measurement.js'
+import { windowsOf } from './probes/measure.js'
+import type { Measurement } from './probes/measurement.js'
 
 const probe = 'new connection'
 const cleanWithinMs = 60_000

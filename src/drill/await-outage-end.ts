@@ -1,6 +1,6 @@
 import { monotonicMs, pause } from '../base/clock.js'
-import type { Measurement } from '../probes/measurement.js'
-import type { Prediction } from '../report/drill-report.js'
+import type { Measurement } from './probes/measurement.js'
+import type { Prediction } from './report/drill-report.js'
 
 /** A request that hangs is reported as failed only two seconds after its start. */
 const recentMs = 4000

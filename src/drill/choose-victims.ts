@@ -1,8 +1,8 @@
 import { until } from '../base/until.js'
-import type { FaultSpec } from '../faults/fault.js'
-import { findVictims } from '../faults/victims.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
-import type { Measurement } from '../probes/measurement.js'
+import type { FaultSpec } from './faults/fault.js'
+import { findVictims } from './faults/victims.js'
+import type { Measurement } from './probes/measurement.js'
 import type { PlannedFault } from './record.js'
 
 const roleWithinMs = 15_000

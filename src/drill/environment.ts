@@ -1,18 +1,18 @@
-import type { FaultSpec } from '../faults/fault.js'
-import type { HostsNow } from '../faults/on-hosts.js'
-import type { Kernels } from '../faults/table.js'
-import type { MemberHash } from '../history/types.js'
 import type { CheckResult } from '../model/check.js'
 import type { Cluster, MachineSpec } from '../model/cluster.js'
 import type { Timing } from '../model/timing.js'
-import type { ComputerFacts, Prediction } from '../report/drill-report.js'
+import type { FaultSpec } from './faults/fault.js'
+import type { HostsNow } from './faults/on-hosts.js'
+import type { Kernels } from './faults/table.js'
 import type { FinalSource } from './final-state.js'
+import type { MemberHash } from './history/types.js'
+import type { ComputerFacts, Prediction } from './report/drill-report.js'
 
 export type { FinalSource } from './final-state.js'
 
-import type { ActiveFault, OpenOptions } from '../faults/active-fault.js'
-import type { Measurement, Sink } from '../probes/measurement.js'
-import type { Interval } from '../probes/samples.js'
+import type { ActiveFault, OpenOptions } from './faults/active-fault.js'
+import type { Measurement, Sink } from './probes/measurement.js'
+import type { Interval } from './probes/samples.js'
 
 /** Everything outside of src/drill that a drill uses. operate/commands/drill-environment.ts creates the real one, tests create their own. */
 export interface DrillEnvironment {

@@ -3,8 +3,8 @@ import { discardError, fallBackTo } from '../base/trace.js'
 import { until } from '../base/until.js'
 import type { EtcdClient } from '../client/etcd.js'
 import type { KubernetesClient } from '../client/kubernetes.js'
-import type { FinalState } from '../history/types.js'
-import { listPath, type Seen } from '../probes/clients/objects.js'
+import type { FinalState } from './history/types.js'
+import { listPath, type Seen } from './probes/clients/objects.js'
 
 /** A server or member with a complete copy of the data. */
 export interface FinalSource {

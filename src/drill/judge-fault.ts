@@ -1,13 +1,13 @@
-import { judgeHistory } from '../history/judge.js'
-import { type RecordedFault, readHistory } from '../history/store.js'
-import { measure, measureAll, type Phases, worstSeries } from '../probes/measure.js'
-import type { Series } from '../probes/samples.js'
-import { applicationLane, intervalLane, ownerLanes, probeLane, timelineOf } from '../probes/timeline.js'
-import { judgeApplication } from '../report/application-verdict.js'
-import type { FaultReport, FaultTimes, ProbeResult, Reason, Timeline } from '../report/drill-report.js'
-import { headlineOf, judgeFault, type Unjudged } from '../report/verdict.js'
+import { judgeHistory } from './history/judge.js'
+import { type RecordedFault, readHistory } from './history/store.js'
 import { holdersOf } from './judge-holders.js'
+import { measure, measureAll, type Phases, worstSeries } from './probes/measure.js'
+import type { Series } from './probes/samples.js'
+import { applicationLane, intervalLane, ownerLanes, probeLane, timelineOf } from './probes/timeline.js'
 import { type FaultRecord, notDrilled, readFaultRecord, readSamples } from './record.js'
+import { judgeApplication } from './report/application-verdict.js'
+import type { FaultReport, FaultTimes, ProbeResult, Reason, Timeline } from './report/drill-report.js'
+import { headlineOf, judgeFault, type Unjudged } from './report/verdict.js'
 
 const phasesOf = ({ plannedMs, armedMs, brokenMs, healedMs, toMs }: FaultRecord['moments']): Phases | undefined =>
   brokenMs === undefined || toMs === undefined ? undefined : { fromMs: armedMs ?? plannedMs, brokenMs, healedMs: healedMs ?? toMs, toMs }

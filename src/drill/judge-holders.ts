@@ -1,7 +1,7 @@
-import type { Interval } from '../probes/samples.js'
-import { ownership } from '../probes/timeline.js'
-import type { VirtualIpResult } from '../report/virtual-ip.js'
+import type { Interval } from './probes/samples.js'
+import { ownership } from './probes/timeline.js'
 import type { FaultRecord } from './record.js'
+import type { VirtualIpResult } from './report/virtual-ip.js'
 
 /** Joins the intervals of each machine that overlap, so that no machine counts twice. */
 const joined = (intervals: readonly Interval[]): Interval[] => {

@@ -1,13 +1,13 @@
-import { type RecordedFault, readRun } from '../history/store.js'
 import { problemError } from '../model/problem.js'
-import { judgeApplications } from '../report/application-verdict.js'
-import { assembleReport } from '../report/assemble.js'
-import type { DrillReport, FaultReport } from '../report/drill-report.js'
-import { withFixedTiming } from '../report/former-timing.js'
-import { mergeRepeats } from '../report/repeats.js'
-import { judgeFault } from '../report/verdict.js'
+import { type RecordedFault, readRun } from './history/store.js'
 import { judgeRecorded } from './judge-fault.js'
 import { type DrillHead, notDrilled, type PlannedFault } from './record.js'
+import { judgeApplications } from './report/application-verdict.js'
+import { assembleReport } from './report/assemble.js'
+import type { DrillReport, FaultReport } from './report/drill-report.js'
+import { withFixedTiming } from './report/former-timing.js'
+import { mergeRepeats } from './report/repeats.js'
+import { judgeFault } from './report/verdict.js'
 
 export interface JudgedRun {
   report: DrillReport

@@ -1,7 +1,7 @@
 import { monotonicMs } from '../base/clock.js'
-import type { FaultSpec } from '../faults/fault.js'
 import type { MachineSpec } from '../model/cluster.js'
 import type { DrillEnvironment } from './environment.js'
+import type { FaultSpec } from './faults/fault.js'
 import type { FaultRecord, PlannedFault } from './record.js'
 
 const defaultRedundancyMs = 120_000

@@ -1,13 +1,13 @@
-import type { FaultSpec } from '../faults/fault.js'
-import { type HostsNow, nodesNotReady, nodesOutlastMs } from '../faults/on-hosts.js'
-import { chooseFaults, type Kernels, type Selection } from '../faults/table.js'
-import { zonesOf } from '../faults/victims.js'
 import type { Cluster } from '../model/cluster.js'
 import { ProblemError, problemError } from '../model/problem.js'
-import type { Prediction } from '../report/drill-report.js'
 import type { DrillEnvironment } from './environment.js'
+import type { FaultSpec } from './faults/fault.js'
+import { type HostsNow, nodesNotReady, nodesOutlastMs } from './faults/on-hosts.js'
+import { chooseFaults, type Kernels, type Selection } from './faults/table.js'
+import { zonesOf } from './faults/victims.js'
 import { findingsFor } from './predict-observed.js'
 import type { PlannedFault } from './record.js'
+import type { Prediction } from './report/drill-report.js'
 
 export interface DrillSelection extends Selection {
   /** How often each fault is drilled; controls once. Default 1. */

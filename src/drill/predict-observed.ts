@@ -1,11 +1,11 @@
 import { backendDetectMs, usedTooEarlyMs, withoutStoreMs } from '../config/outage/api-server.js'
 import { etcdElectionMs } from '../config/outage/etcd.js'
-import type { FaultSpec, PredictionKey } from '../faults/fault.js'
-import { faultTable } from '../faults/table.js'
 import { type Cluster, hasVirtualIp, topologyOf } from '../model/cluster.js'
 import type { Observation, ObservedFinding } from '../model/observation.js'
 import { inTurn, type Span, slowestOf, span, unbounded } from '../model/span.js'
 import { managerOf } from '../virtual-ip/managers.js'
+import type { FaultSpec, PredictionKey } from './faults/fault.js'
+import { faultTable } from './faults/table.js'
 
 /** With stacked etcd and no health gate, these leave an API server running without its store. */
 const ofMember: readonly PredictionKey[] = ['etcd-leader-lost', 'etcd-leader-stuck', 'etcd-leader-stopped', 'etcd-follower-lost']

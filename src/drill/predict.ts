@@ -17,8 +17,6 @@ import { addressClaimedMs, addressMoveMs, holderCutOffMs, holderDeafMs, managerL
 import { etcdElectionMs, etcdHandOverMs, hasEtcdChecks, silentLeaderMs, silentMemberMs } from '../config/outage/etcd.js'
 import { timingOf } from '../config/timing.js'
 import { seriousOutageMs } from '../doctor/finding.js'
-import type { FaultSpec, PredictionKey } from '../faults/fault.js'
-import { proxyOf } from '../faults/what-is-lost.js'
 import {
   apiServerCount,
   type Cluster,
@@ -32,8 +30,10 @@ import {
 import { inTurn, nothing, type Span, slowestOf, span, unbounded } from '../model/span.js'
 import type { Timing } from '../model/timing.js'
 import { prefersDnsOnWorkers } from '../render/coredns-scheduling.js'
-import type { Prediction } from '../report/drill-report.js'
+import type { FaultSpec, PredictionKey } from './faults/fault.js'
+import { proxyOf } from './faults/what-is-lost.js'
 import { observedSpan } from './predict-observed.js'
+import type { Prediction } from './report/drill-report.js'
 
 /**
  * Boot of the machines, connection of the members, and start of the API servers: the part that does not depend on the timing profile.

@@ -1,7 +1,7 @@
 import { monotonicMs } from '../base/clock.js'
-import type { ActiveFault } from '../faults/active-fault.js'
-import type { FaultSpec } from '../faults/fault.js'
-import type { Measurement } from '../probes/measurement.js'
+import type { ActiveFault } from './faults/active-fault.js'
+import type { FaultSpec } from './faults/fault.js'
+import type { Measurement } from './probes/measurement.js'
 
 /** The control that cuts only the clients of the drill from the endpoint. It lives in their process, so it ends with them. */
 export const probePathFault = ({ inForceWhen, goneWhen }: FaultSpec, measurement: Measurement): ActiveFault => {

@@ -1,7 +1,7 @@
 import { monotonicMs, pause } from '../base/clock.js'
 import { reasonOf } from '../base/reason.js'
-import type { Measurement } from '../probes/measurement.js'
-import type { Interval } from '../probes/samples.js'
+import type { Measurement } from './probes/measurement.js'
+import type { Interval } from './probes/samples.js'
 import type { FaultRecord } from './record.js'
 
 /** A machine that has sent no report after this time is silent. */

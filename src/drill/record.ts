@@ -2,16 +2,16 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { reasonOf } from '../base/reason.js'
 import { discardError } from '../base/trace.js'
-import { NdjsonWriter, readNdjson } from '../history/ndjson.js'
-import type { RunHead } from '../history/store.js'
 import type { CheckResult } from '../model/check.js'
 import type { Cluster } from '../model/cluster.js'
 import type { Load } from '../model/event.js'
 import { problemError } from '../model/problem.js'
 import type { Timing } from '../model/timing.js'
-import { fieldsOf, type SampleFields, sampleOf } from '../probes/sample-fields.js'
-import type { Interval, Series } from '../probes/samples.js'
-import type { ApplicationFacts } from '../report/application-report.js'
+import { NdjsonWriter, readNdjson } from './history/ndjson.js'
+import type { RunHead } from './history/store.js'
+import { fieldsOf, type SampleFields, sampleOf } from './probes/sample-fields.js'
+import type { Interval, Series } from './probes/samples.js'
+import type { ApplicationFacts } from './report/application-report.js'
 import type {
   ClusterSummary,
   ComputerFacts,
@@ -22,8 +22,8 @@ import type {
   Proof,
   Redundancy,
   Untried,
-} from '../report/drill-report.js'
-import type { Explanation } from '../report/explanation.js'
+} from './report/drill-report.js'
+import type { Explanation } from './report/explanation.js'
 
 /** A planned fault. Comparing these with the records shows what an interrupted drill did not reach. */
 export interface PlannedFault {

@@ -1,8 +1,8 @@
-import type { FaultRecorder } from '../history/store.js'
 import type { Emit } from '../model/event.js'
-import type { Measurement, Sink } from '../probes/measurement.js'
-import { loadInWords } from '../report/load.js'
 import type { DrillEnvironment } from './environment.js'
+import type { FaultRecorder } from './history/store.js'
+import type { Measurement, Sink } from './probes/measurement.js'
+import { loadInWords } from './report/load.js'
 
 /** The measurement of a whole drill. Each fault has its own recorder. */
 export interface Recording {

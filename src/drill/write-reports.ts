@@ -2,11 +2,11 @@ import { join } from 'node:path'
 import { replaceFile } from '../base/atomic-file.js'
 import { reasonOf } from '../base/reason.js'
 import { problemError } from '../model/problem.js'
-import type { DrillReport } from '../report/drill-report.js'
-import { reportHtml } from '../report/html.js'
-import { reportJson } from '../report/json.js'
-import { reportJunit } from '../report/junit.js'
-import { reportMarkdown } from '../report/markdown.js'
+import type { DrillReport } from './report/drill-report.js'
+import { reportHtml } from './report/html.js'
+import { reportJson } from './report/json.js'
+import { reportJunit } from './report/junit.js'
+import { reportMarkdown } from './report/markdown.js'
 
 /** Writes a file atomically, even if the power fails. */
 const writeText = async (path: string, text: string): Promise<void> => {

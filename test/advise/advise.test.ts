@@ -6,7 +6,7 @@ import { initText } from '../../src/config/init.js'
 import { advise } from '../../src/operate/commands/advise.js'
 import { drillsOf } from '../../src/operate/state/state.js'
 import { cli } from '../cli/terminal.js'
-import { sampleReport } from '../report/sample.js'
+import { sampleReport } from '../drill/report/sample.js'
 
 let root = ''
 beforeEach(() => {

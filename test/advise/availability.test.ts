@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { downtimeOf, type Shape, toleratedBy, yearMs } from '../../src/advise/availability.js'
-import { randomOf } from '../history/simulate.js'
+import { randomOf } from '../drill/history/simulate.js'
 
 const [hour, day] = [3_600_000, 86_400_000]
 const machines = { failureIntervalMs: 20 * day, repairMs: 2 * day, reboots: 0, rebootMs: 1 }

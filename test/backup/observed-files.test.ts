@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
 import type { EventBody } from '../../src/model/event.js'
-import { readObservedFiles } from '../../src/operate/reconcile/observed-files.js'
+import { readObservedFiles } from '../../src/operate/backup/observed-files.js'
 import { kubeadmObserved } from '../kubeadm-observed.js'
 
 const dir = mkdtempSync(join(tmpdir(), 'quorate-observed-files-'))

@@ -8,8 +8,8 @@ import { labPaths } from '../../src/lab/paths.js'
 import type { ClientFigures, Event } from '../../src/model/event.js'
 import type { Plan } from '../../src/model/plan.js'
 import { agnhostImage } from '../../src/render/probe.js'
-import { clusters, machine, started } from '../lab/clusters.js'
-import { startWriter } from '../lab/writer.js'
+import { clusters, machine, started } from '../e2e/clusters.js'
+import { startWriter } from '../e2e/writer.js'
 
 const name = 't-machines-verbs'
 const lab = clusters(name)

@@ -4,7 +4,7 @@ import { initText } from '../../src/config/init.js'
 import type { ApplyResult } from '../../src/operate/commands/apply.js'
 import type { Updated } from '../../src/operate/commands/update/update.js'
 import { recordPath } from '../../src/steps/edits/last-written.js'
-import { clusters } from '../lab/clusters.js'
+import { clusters } from '../e2e/clusters.js'
 
 const name = 't-components'
 const { write, run, ok, killedAt, settled, down } = clusters(name)

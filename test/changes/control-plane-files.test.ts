@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { machine } from '../lab/clusters.js'
+import { machine } from '../e2e/clusters.js'
 import { addFiles, auditPolicy, settings, write } from './settings/control-plane.setting.js'
 import { trialOf } from './settings/trial.js'
 

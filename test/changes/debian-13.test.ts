@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { initText } from '../../src/config/init.js'
-import { clusters, ids } from '../lab/clusters.js'
+import { clusters, ids } from '../e2e/clusters.js'
 
 const name = 't-debian-13'
 const { write, ok, upTwice, kubectl, ssh, down } = clusters(name)

@@ -2,8 +2,8 @@ import { expect, it } from 'vitest'
 import { thousandthsOf } from '../../src/base/quantity.js'
 import { isReady } from '../../src/client/kubernetes-object.js'
 import { requestsOf } from '../../src/drain/requests.js'
-import { clusters, machine } from '../lab/clusters.js'
-import { inOrder } from '../lab/in-order.js'
+import { clusters, machine } from '../e2e/clusters.js'
+import { inOrder } from '../e2e/in-order.js'
 
 inOrder()
 

@@ -1,6 +1,6 @@
 import { beforeAll, expect, it } from 'vitest'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { clusters, machine } from '../lab/clusters.js'
+import { clusters, machine } from '../e2e/clusters.js'
 
 /** Each test needs the one before. */
 const name = 't-dual'

@@ -3,7 +3,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { openSession } from '../../src/operate/access/session.js'
 import { findTarget } from '../../src/operate/access/target.js'
 import { configureMachine } from '../../src/steps/machines.js'
-import { clusters, machine } from '../lab/clusters.js'
+import { clusters, machine } from '../e2e/clusters.js'
 
 const name = 't-edits'
 const lab = clusters(name)

@@ -2,8 +2,8 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, expect, it } from 'vitest'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { clusters, machine, started } from '../lab/clusters.js'
-import { startWriter } from '../lab/writer.js'
+import { clusters, machine, started } from '../e2e/clusters.js'
+import { startWriter } from '../e2e/writer.js'
 
 /** All tests use the same cluster, and each needs the one before. */
 const name = 't-etcd-versions'

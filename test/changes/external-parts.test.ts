@@ -4,7 +4,7 @@ import { ensureBundle } from '../../src/bundle/ensure.js'
 import { defaults } from '../../src/config/defaults.js'
 import { labPaths } from '../../src/lab/paths.js'
 import type { Event } from '../../src/model/event.js'
-import { clusters, ids, machine } from '../lab/clusters.js'
+import { clusters, ids, machine } from '../e2e/clusters.js'
 import { startBalancer, userEtcd } from './strangers.js'
 
 const name = 't-external-parts'

@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { defaultCluster } from '../../src/config/init.js'
 import { agnhostImage } from '../../src/render/probe.js'
-import { clusters, machine } from '../lab/clusters.js'
+import { clusters, machine } from '../e2e/clusters.js'
 
 const name = 't-fence'
 const { file, write, run, ok, ssh, kubectl, down } = clusters(name)

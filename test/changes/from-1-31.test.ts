@@ -1,8 +1,8 @@
 import { beforeAll, expect, it } from 'vitest'
+import { inOrder } from '../e2e/in-order.js'
 import { etcdVersionsOf, expectServing, file, upgradeTo } from '../foreign/life.js'
 import { ownersCluster } from '../foreign/owner.js'
 import { ofPast, unpinned } from '../foreign/releases.js'
-import { inOrder } from '../lab/in-order.js'
 
 /** The oldest cluster that quorate takes over, with a worker that was left out of two upgrades. */
 const owner = ownersCluster('pair', 't-from-1-31', ofPast('1.31.4'), { containerd: '1.7.32', workerKubelet: '1.29.4' })

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, it } from 'vitest'
 import { labPaths } from '../../src/lab/paths.js'
-import { clusters, ids, machine } from '../lab/clusters.js'
+import { clusters, ids, machine } from '../e2e/clusters.js'
 
 const name = 't-growth'
 const { state, file, run, ok, ssh, upTwice, down } = clusters(name)

@@ -6,9 +6,9 @@ import { stringify } from 'yaml'
 import { loadCluster } from '../../src/config/load.js'
 import { type Lab, openLab } from '../../src/lab/lab.js'
 import { inNamespace } from '../../src/lab/network.js'
-import { machine } from '../lab/clusters.js'
-import { quorate } from '../lab/quorate.js'
-import { labImage, labState } from '../lab/support.js'
+import { machine } from '../e2e/clusters.js'
+import { quorate } from '../e2e/quorate.js'
+import { labImage, labState } from '../e2e/support.js'
 
 const name = 't-hardened'
 const { root, clean } = labState(name)

@@ -4,7 +4,7 @@ import { beforeAll, expect, it } from 'vitest'
 import { parse } from 'yaml'
 import { KubernetesClient } from '../../src/client/kubernetes.js'
 import { loopbackDial } from '../client/support/dial.js'
-import { machine, started } from '../lab/clusters.js'
+import { machine, started } from '../e2e/clusters.js'
 import { hardened, storedForms } from './settings/hardened.setting.js'
 import { trialOf } from './settings/trial.js'
 

@@ -3,10 +3,10 @@ import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { knownVersions } from '../../src/config/versions.js'
 import { journalOf } from '../../src/operate/state/state.js'
+import { started, whenNewAuthoritySigns } from '../e2e/clusters.js'
+import { accessOf, startKeptWriters, writerNames } from '../e2e/kept-writers.js'
+import { journalEvents, previewed } from '../e2e/previewed.js'
 import { clusterInUse } from '../in-use/shop.js'
-import { started, whenNewAuthoritySigns } from '../lab/clusters.js'
-import { accessOf, startKeptWriters, writerNames } from '../lab/kept-writers.js'
-import { journalEvents, previewed } from '../lab/previewed.js'
 
 // The stage old-bundle has built the earlier version.
 const [from = '', to = ''] = knownVersions.slice(-2)

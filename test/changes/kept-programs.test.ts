@@ -1,6 +1,6 @@
 import { beforeAll, expect, it, vi } from 'vitest'
+import { started } from '../e2e/clusters.js'
 import { ownersCluster, patience } from '../foreign/owner.js'
-import { started } from '../lab/clusters.js'
 
 /** The life of an adopted cluster after its takeover. Each test needs the one before. */
 const { start, ok, run, killedAt, expectUndisturbed, ...on } = ownersCluster('single', 't-kept-programs')

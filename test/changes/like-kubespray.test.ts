@@ -1,10 +1,10 @@
 import { beforeAll, expect, it } from 'vitest'
+import { inOrder } from '../e2e/in-order.js'
+import { expectProven } from '../e2e/proven.js'
 import { awaitPods } from '../foreign/build.js'
 import { buildLikeKubespray } from '../foreign/like-kubespray.js'
 import { ownersCluster } from '../foreign/owner.js'
 import { ofPast } from '../foreign/releases.js'
-import { inOrder } from '../lab/in-order.js'
-import { expectProven } from '../lab/proven.js'
 
 /** A cluster that quorate only observes, with a Kubernetes that it has no programs for. Each test needs the one before. */
 const owner = ownersCluster('colocated', 't-kubespray', ofPast('1.29.4'), { containerd: '1.7.32', layout: 'kubespray' })

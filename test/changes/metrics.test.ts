@@ -6,8 +6,8 @@ import { knownVersions } from '../../src/config/versions.js'
 import { grafanaDashboard } from '../../src/features/metrics/monitoring/grafana.js'
 import { openLab } from '../../src/lab/lab.js'
 import { labPaths } from '../../src/lab/paths.js'
-import { clusters, machine } from '../lab/clusters.js'
-import { startMonitoring } from '../monitoring/programs.js'
+import { clusters, machine } from '../e2e/clusters.js'
+import { startMonitoring } from '../features/metrics/monitoring/programs.js'
 
 // The stage old-bundle has built the earlier version.
 const [from = '', to = ''] = knownVersions.slice(-2)

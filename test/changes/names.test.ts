@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { clusters, machine } from '../lab/clusters.js'
+import { clusters, machine } from '../e2e/clusters.js'
 import { settings } from './settings/names.setting.js'
 import { trialOf } from './settings/trial.js'
 

@@ -2,12 +2,12 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, expect, it, vi } from 'vitest'
 import { parseDocument } from 'yaml'
+import { inOrder } from '../e2e/in-order.js'
 import { watchHolders } from '../foreign/holders.js'
 import { virtualIp } from '../foreign/hosts.js'
 import { etcdVersionsOf, lifeGoesOn, upgradeTo } from '../foreign/life.js'
 import { ownersCluster, patience } from '../foreign/owner.js'
 import { withDefaultEtcd } from '../foreign/releases.js'
-import { inOrder } from '../lab/in-order.js'
 
 /** One control plane from `kubeadm init` with its defaults: etcd 3.7, and no --control-plane-endpoint. kubeadm itself cannot add others to it. */
 const on = ownersCluster('single', 't-one-into-three', withDefaultEtcd)

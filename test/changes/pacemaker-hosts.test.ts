@@ -8,8 +8,8 @@ import { type Lab, openLab } from '../../src/lab/lab.js'
 import { inNamespace } from '../../src/lab/network.js'
 import type { Updated } from '../../src/operate/commands/update/update.js'
 import { pacemaker } from '../../src/virtual-ip/pacemaker/manager.js'
-import { type Ended, quorate } from '../lab/quorate.js'
-import { labImage, labState } from '../lab/support.js'
+import { type Ended, quorate } from '../e2e/quorate.js'
+import { labImage, labState } from '../e2e/support.js'
 
 /** Bare Debian machines with a package repository, which quorate reaches like existing hosts. cp-3 has Pacemaker already. */
 const name = 't-pacemaker-hosts'

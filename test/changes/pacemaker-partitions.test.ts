@@ -1,8 +1,8 @@
 import { beforeAll, expect, it } from 'vitest'
 import { initText } from '../../src/config/init.js'
-import type { DrillReport, FaultReport } from '../../src/report/drill-report.js'
-import { clusters } from '../lab/clusters.js'
-import { expectProven } from '../lab/proven.js'
+import type { DrillReport, FaultReport } from '../../src/drill/report/drill-report.js'
+import { clusters } from '../e2e/clusters.js'
+import { expectProven } from '../e2e/proven.js'
 
 const name = 't-partitions'
 const { write, run, ok, ssh } = clusters(name)

@@ -2,8 +2,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, vi } from 'vitest'
 import { parse, stringify } from 'yaml'
-import { clusters, machine, started } from '../lab/clusters.js'
-import { startWriter } from '../lab/writer.js'
+import { clusters, machine, started } from '../e2e/clusters.js'
+import { startWriter } from '../e2e/writer.js'
 
 const name = 't-pacemaker'
 const lab = clusters(name)

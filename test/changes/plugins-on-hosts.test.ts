@@ -3,10 +3,10 @@ import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { openLab } from '../../src/lab/lab.js'
 import { inNamespace } from '../../src/lab/network.js'
+import { clusters, machine } from '../e2e/clusters.js'
+import { inOrder } from '../e2e/in-order.js'
+import { labImage, labState, machinesOnly } from '../e2e/support.js'
 import { findHelm } from '../in-use/helm.js'
-import { clusters, machine } from '../lab/clusters.js'
-import { inOrder } from '../lab/in-order.js'
-import { labImage, labState, machinesOnly } from '../lab/support.js'
 import { pluginOf } from '../plugins/plugins.js'
 
 /** One plugin after the other on the same bare hosts, which have a firewall. Each node can hold the virtual IP. */

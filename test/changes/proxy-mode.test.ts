@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { beforeAll, expect, it } from 'vitest'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { clusters, machine } from '../lab/clusters.js'
+import { clusters, machine } from '../e2e/clusters.js'
 
 /** With dual stack and nginx. The mode ipvs is in test/vm. Each test needs the one before. */
 const name = 't-proxy-mode'

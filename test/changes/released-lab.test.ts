@@ -5,9 +5,9 @@ import { expect, it } from 'vitest'
 import { imageOfProgram } from '../../src/bundle/pins.js'
 import { initText } from '../../src/config/init.js'
 import { journalOf } from '../../src/operate/state/state.js'
+import { clusters, machine } from '../e2e/clusters.js'
+import { startWriter } from '../e2e/writer.js'
 import { makeImage } from '../image/images.js'
-import { clusters, machine } from '../lab/clusters.js'
-import { startWriter } from '../lab/writer.js'
 import { eventsIn } from '../releases/fixtures.js'
 
 const repository = join(import.meta.dirname, '../..')

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { agnhostImage } from '../../src/render/probe.js'
-import { clusters, machine } from '../lab/clusters.js'
+import { clusters, machine } from '../e2e/clusters.js'
 
 const name = 't-addresses'
 const { cwd, file, ok, kubectl, ssh, settled, down } = clusters(name)

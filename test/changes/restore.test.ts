@@ -4,7 +4,7 @@ import { generateX25519Identity, identityToRecipient } from 'age-encryption'
 import { describe, expect, it } from 'vitest'
 import { until } from '../../src/base/until.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
-import { clusters, machine, whenNewAuthoritySigns } from '../lab/clusters.js'
+import { clusters, machine, whenNewAuthoritySigns } from '../e2e/clusters.js'
 
 const name = 't-restore'
 const { cwd, file, killedAt, ok, run, ssh, kubectl, settled } = clusters(name, `${name}-proof`)

@@ -4,9 +4,9 @@ import { beforeAll, describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
 import { pauseImage } from '../../src/render/containerd.js'
 import { pendingPath } from '../../src/steps/pending.js'
+import { clusters, machine } from '../e2e/clusters.js'
+import { quorate } from '../e2e/quorate.js'
 import { findHelm } from '../in-use/helm.js'
-import { clusters, machine } from '../lab/clusters.js'
-import { quorate } from '../lab/quorate.js'
 
 const name = 't-scope'
 const lab = clusters(name)

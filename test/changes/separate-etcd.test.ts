@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import type { Role } from '../../src/model/cluster.js'
 import type { ClientFigures } from '../../src/model/event.js'
-import { clusters, machine, started } from '../lab/clusters.js'
+import { clusters, machine, started } from '../e2e/clusters.js'
 
 const name = 't-separate-etcd'
 const { cwd, file, killedAt, kubectl, ok, run, settled, ssh, down } = clusters(name)

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { beforeAll, describe, it } from 'vitest'
-import { machine } from '../lab/clusters.js'
+import { machine } from '../e2e/clusters.js'
 import { settings } from './settings/all.js'
 import { smallMachines, trialOf } from './settings/trial.js'
 

@@ -1,7 +1,7 @@
 // A change of one component restarts it while the others on its machine keep running.
 import { describe, expect, it } from 'vitest'
-import { clusters, machine } from '../lab/clusters.js'
-import { inOrder } from '../lab/in-order.js'
+import { clusters, machine } from '../e2e/clusters.js'
+import { inOrder } from '../e2e/in-order.js'
 
 const lab = clusters('t-single-1', 't-single-3')
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { clusters, machine, started } from '../lab/clusters.js'
+import { clusters, machine, started } from '../e2e/clusters.js'
 
 const name = 't-take-back'
 const { run, ok, file, ssh, kubectl } = clusters(name)

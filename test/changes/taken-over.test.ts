@@ -2,11 +2,11 @@ import { mkdtempSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, expect, it, vi } from 'vitest'
 import { type Finding, longestOutageMs, seriousOutageMs } from '../../src/doctor/finding.js'
-import type { DrillReport, FaultReport } from '../../src/report/drill-report.js'
+import type { DrillReport, FaultReport } from '../../src/drill/report/drill-report.js'
+import { started } from '../e2e/clusters.js'
 import { goOnWithKubeadm } from '../foreign/go-on-with-kubeadm.js'
 import { watchHolders } from '../foreign/holders.js'
 import { ownersCluster, patience } from '../foreign/owner.js'
-import { started } from '../lab/clusters.js'
 
 /** The steps of docs/tutorials/existing-cluster.md, on a cluster that kubeadm built. Each test needs the one before. */
 const { start, run, ends, ok, killedAt, expectUndisturbed, ...on } = ownersCluster('three', 't-taken-over')

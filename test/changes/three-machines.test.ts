@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { Role } from '../../src/model/cluster.js'
-import { clusters, ids, machine, started } from '../lab/clusters.js'
+import { clusters, ids, machine, started } from '../e2e/clusters.js'
 
 const name = 't-three-machines'
 const { file, killedAt, ok, ssh, upTwice, down } = clusters(name)

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { initText } from '../../src/config/init.js'
-import { clusters } from '../lab/clusters.js'
+import { clusters } from '../e2e/clusters.js'
 
 const name = 't-truth'
 const { write, run, ok, kubectl, ssh } = clusters(name)

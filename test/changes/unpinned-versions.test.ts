@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { stateOf } from '../../src/operate/state/state.js'
 import { kubernetesOfConda } from '../conda.js'
-import { clusters, machine, started } from '../lab/clusters.js'
+import { clusters, machine, started } from '../e2e/clusters.js'
 
 // To try other versions, name at least two folders with their programs, the oldest first, separated by colons. Neighbours differ by at most
 // one minor version.

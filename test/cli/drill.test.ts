@@ -6,7 +6,7 @@ import { type DrillSelection, planDrill } from '../../src/drill/plan-drill.js'
 import { predictFault } from '../../src/drill/predict.js'
 import type { DrillHead } from '../../src/drill/record.js'
 import { problem, problemError } from '../../src/model/problem.js'
-import { sampleReport } from '../report/sample.js'
+import { sampleReport } from '../drill/report/sample.js'
 import { cli } from './terminal.js'
 
 type Drilled = Awaited<ReturnType<Verbs['drill']>>

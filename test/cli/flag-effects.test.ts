@@ -127,7 +127,7 @@ const needed: Record<string, readonly string[]> = {
 
 /** These connect to a lock store. test/elect/ runs them as processes. */
 const elections = ['elect', 'elect-status']
-/** These run until they are stopped. test/server/commands.test.ts tests their flags. */
+/** These run until they are stopped. test/dashboard/commands.test.ts tests their flags. */
 const servers = ['exporter', 'dashboard']
 const specs = commands.filter((one) => one.flags?.length && ![...elections, ...servers].includes(one.path))
 

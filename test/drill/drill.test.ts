@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, it, vi } from 'vitest'
 import { type DrillResult, runDrill } from '../../src/drill/drill.js'
 import { judgeRun } from '../../src/drill/judge-run.js'
+import { summaryOf } from '../../src/drill/report/summary.js'
 import type { EventBody } from '../../src/model/event.js'
 import { ProblemError } from '../../src/model/problem.js'
-import { summaryOf } from '../../src/report/summary.js'
 import { FakeEnvironment, type Script } from './support/fake-environment.js'
 
 // Real faults are active for seconds. These tests only cover order, recording and verdicts.

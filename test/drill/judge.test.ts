@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { runDrill } from '../../src/drill/drill.js'
+import type { FinalState } from '../../src/drill/history/index.js'
 import { type JudgedRun, judgeRun } from '../../src/drill/judge-run.js'
+import { parseReport } from '../../src/drill/report/json.js'
 import { writeReports } from '../../src/drill/write-reports.js'
-import type { FinalState } from '../../src/history/index.js'
-import { parseReport } from '../../src/report/json.js'
 import { FakeEnvironment } from './support/fake-environment.js'
 
 const now = Date.parse('2030-01-01T00:00:00Z')

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
 import { timings } from '../../src/config/timing.js'
+import type { FaultSpec } from '../../src/drill/faults/fault.js'
+import { faultTable } from '../../src/drill/faults/table.js'
 import { predict, predictFault } from '../../src/drill/predict.js'
-import type { FaultSpec } from '../../src/faults/fault.js'
-import { faultTable } from '../../src/faults/table.js'
 import { type Cluster, timingNames } from '../../src/model/cluster.js'
-import { example, examples } from '../faults/support/examples.js'
+import { example, examples } from './faults/support/examples.js'
 
 const spec = (id: string): FaultSpec => {
   const found = faultTable.find((one) => one.id === id)

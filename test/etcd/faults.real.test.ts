@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest'
-import { storageFaults } from '../../src/faults/table/storage.js'
+import { storageFaults } from '../../src/drill/faults/table/storage.js'
 import { etcdBinary } from '../client/support/etcd-cluster.js'
 import { HostCluster } from './support/host-cluster.js'
 

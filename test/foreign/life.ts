@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { beforeAll, expect, it, vi } from 'vitest'
-import { inOrder } from '../lab/in-order.js'
+import { inOrder } from '../e2e/in-order.js'
 import { type Owner, patience } from './owner.js'
 import type { Release } from './releases.js'
 

@@ -6,7 +6,7 @@ import { ownProcessor } from '../../src/base/processor.js'
 import { sha256 } from '../../src/base/sha256.js'
 import { packageFile } from '../../src/package.js'
 import { pauseImage } from '../../src/render/containerd.js'
-import { quorate } from '../lab/quorate.js'
+import { quorate } from '../e2e/quorate.js'
 import { folders, makeImage, otherProcessor, run, tarOf } from './images.js'
 import { freePort, startRegistry } from './registry.js'
 

@@ -5,7 +5,7 @@ import { readArchive } from '../../src/image/read-archive.js'
 import { FakeMachine } from '../../src/machine/fake.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { nodeAccess } from '../../src/steps/loaded-images.js'
-import { released } from '../takeover/clusters.js'
+import { released } from '../features/takeover/clusters.js'
 import { folders, makeImage } from './images.js'
 
 const folder = folders()

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { clusters, machine } from '../lab/clusters.js'
+import { clusters, machine } from '../e2e/clusters.js'
 import { patience } from './support.js'
 
 const name = 't-known-debian'

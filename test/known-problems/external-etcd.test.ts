@@ -7,7 +7,7 @@ import { defaults } from '../../src/config/defaults.js'
 import { labPaths } from '../../src/lab/paths.js'
 import { userEtcd } from '../changes/strangers.js'
 import { kubernetesOfConda } from '../conda.js'
-import { clusters, machine } from '../lab/clusters.js'
+import { clusters, machine } from '../e2e/clusters.js'
 import { patience } from './support.js'
 
 const name = 't-known-etcd'

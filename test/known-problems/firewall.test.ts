@@ -1,5 +1,5 @@
 import { beforeAll, expect, it } from 'vitest'
-import { clusters, machine } from '../lab/clusters.js'
+import { clusters, machine } from '../e2e/clusters.js'
 
 const name = 't-known-firewall'
 const lab = clusters(name)

@@ -3,11 +3,11 @@ import { join } from 'node:path'
 import { beforeAll, expect, it, vi } from 'vitest'
 import { parse, stringify } from 'yaml'
 import { labPackages } from '../../src/bundle/lab-packages.js'
+import { started } from '../e2e/clusters.js'
+import { inOrder } from '../e2e/in-order.js'
 import { put } from '../foreign/build.js'
 import { ownersCluster } from '../foreign/owner.js'
 import { bundled } from '../foreign/releases.js'
-import { started } from '../lab/clusters.js'
-import { inOrder } from '../lab/in-order.js'
 import { documents, patience } from './support.js'
 
 const owner = ownersCluster('pair', 't-known-kubeadm', bundled)

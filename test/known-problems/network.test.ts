@@ -1,7 +1,7 @@
 import { beforeAll, expect, it, vi } from 'vitest'
 import { defaults } from '../../src/config/defaults.js'
 import { agnhostImage } from '../../src/render/probe.js'
-import { clusters, machine, started } from '../lab/clusters.js'
+import { clusters, machine, started } from '../e2e/clusters.js'
 import { deployment, documents, fromPod, patience } from './support.js'
 
 const name = 't-known-network'

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { pauseImage } from '../../src/render/containerd.js'
-import { clusters, machine } from '../lab/clusters.js'
+import { clusters, machine } from '../e2e/clusters.js'
 import { deployment, documents, patience } from './support.js'
 
 const name = 't-known-nodes'

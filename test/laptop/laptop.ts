@@ -6,8 +6,8 @@ import { inNamespace } from '../../src/lab/network.js'
 import type { LabPaths } from '../../src/lab/paths.js'
 import { packageFile } from '../../src/package.js'
 import { type Mirrored, mirrorOf } from '../bundle/mirror.js'
+import { type RunOptions, startProgram } from '../e2e/quorate.js'
 import { endChild } from '../end-child.js'
-import { type RunOptions, startProgram } from '../lab/quorate.js'
 import { likeAMac } from './like-a-mac.js'
 
 const nobody = 65_534

@@ -4,7 +4,7 @@ import { expect, it, vi } from 'vitest'
 import { defaultCluster, initText } from '../../src/config/init.js'
 import { parseVersion } from '../../src/config/versions.js'
 import { ssh } from '../../src/operate/commands/kubectl.js'
-import { kubectlFor } from '../../src/operate/reconcile/bundle.js'
+import { kubectlFor } from '../../src/operate/reconcile/install/prepare-bundle.js'
 import { newStateForEachTest, root } from './state-root.js'
 
 newStateForEachTest()

@@ -5,7 +5,7 @@ import { fakeFleet } from '../../src/machine/fake.js'
 import type { Cluster } from '../../src/model/cluster.js'
 import { formerBalancers } from '../../src/operate/access/former-balancers.js'
 import { targetOf } from '../../src/operate/access/place.js'
-import { clusterWithBoth, formerMachines, leavingBefore } from '../../src/operate/reconcile/former-machines.js'
+import { clusterWithBoth, formerMachines, leavingBefore } from '../../src/operate/reconcile/machines/previous-machines.js'
 import {
   possibleFiles,
   readApplied,

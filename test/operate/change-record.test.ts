@@ -11,7 +11,7 @@ import { type Applied, parseChange } from '../../src/operate/state/change-record
 import { appliedIn } from '../../src/operate/state/saved-cluster.js'
 import { stateOf } from '../../src/operate/state/state.js'
 import { openPki } from '../../src/pki/pki.js'
-import { examples } from '../faults/support/examples.js'
+import { examples } from '../drill/faults/support/examples.js'
 import { changeOf, newStateForEachTest } from './state-root.js'
 
 newStateForEachTest()

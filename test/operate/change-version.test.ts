@@ -23,8 +23,8 @@ import {
   recover,
   renewCertificates,
 } from '../../src/operate/index.js'
-import { planCluster } from '../../src/operate/reconcile/build.js'
-import { examineVersionChange } from '../../src/operate/reconcile/change-version.js'
+import { planCluster } from '../../src/operate/reconcile/plan/build.js'
+import { examineVersionChange } from '../../src/operate/reconcile/versions/kubernetes.js'
 import { keepApplied, keepIntended } from '../../src/operate/state/applied.js'
 import { stateOf } from '../../src/operate/state/state.js'
 import { startRun } from '../../src/run/journal.js'

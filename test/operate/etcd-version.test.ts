@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { etcdVersionRefusals } from '../../src/operate/reconcile/change-etcd-version.js'
+import { etcdVersionRefusals } from '../../src/operate/reconcile/versions/etcd.js'
 
 it.each([
   [['3.6.16', '3.6.11'], '3.7', undefined],

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { allExaminations, runExaminations } from '../../src/operate/reconcile/examinations.js'
+import { allExaminations, runExaminations } from '../../src/operate/reconcile/validation/validations.js'
 import { stacked } from '../render/clusters.js'
 
 it('runs only the examinations that a command selects', async () => {

@@ -18,7 +18,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { installedPrograms } from '../../src/bundle/pins.js'
 import { guestScript } from '../../src/machine/guest-script.js'
 import { packageScript } from '../../src/machine/package-script.js'
-import { removalScript } from '../../src/operate/reconcile/remove-cluster.js'
+import { removalScript } from '../../src/operate/reconcile/machines/remove-cluster.js'
 import { mayMount } from '../machine/may-mount.js'
 
 const parameters = { programs: installedPrograms().join(' ') }

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { pathText } from '../../src/config/finding.js'
 import { onThisComputer } from '../../src/machine/workplace.js'
-import { examineNodePrograms } from '../../src/operate/reconcile/node-programs.js'
+import { examineNodePrograms } from '../../src/operate/reconcile/validation/node-components.js'
 import { apiServerBinary } from '../client/support/api-server.js'
 import { stacked } from '../render/clusters.js'
 

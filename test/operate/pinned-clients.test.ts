@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { asClientsKnow, formerEntry, pinnedIn } from '../../src/operate/reconcile/pinned-clients.js'
+import { asClientsKnow, formerEntry, pinnedIn } from '../../src/operate/reconcile/machines/pinned-clients.js'
 import { named, stacked } from '../render/clusters.js'
 
 it('looks for clients only after the endpoint has left a control plane', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { deprecatedRequests, objectsOfRemovedApis } from '../../src/operate/reconcile/removed-apis.js'
+import { deprecatedRequests, objectsOfRemovedApis } from '../../src/operate/reconcile/versions/removed-apis.js'
 import type { StepContext } from '../../src/steps/context.js'
 
 const metrics = `# TYPE apiserver_requested_deprecated_apis gauge

@@ -8,7 +8,7 @@ import { describe as words } from '../../src/model/codes.js'
 import { stateOf } from '../../src/operate/state/state.js'
 import { readCertificate } from '../../src/pki/authorities.js'
 import { startRun } from '../../src/run/journal.js'
-import { kubeadmCluster } from '../adopt/survey.js'
+import { kubeadmCluster } from '../features/takeover/adopt/survey.js'
 import { folderWith, kinds, madeByOpenssl } from '../pki/foreign.js'
 
 let root = ''

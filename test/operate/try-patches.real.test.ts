@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
 import { onThisComputer } from '../../src/machine/workplace.js'
-import { examinePatches } from '../../src/operate/reconcile/try-patches.js'
+import { examinePatches } from '../../src/operate/reconcile/validation/kubeadm-patches.js'
 import { apiServerBinary } from '../client/support/api-server.js'
 import { stacked } from '../render/clusters.js'
 

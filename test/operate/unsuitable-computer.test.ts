@@ -8,7 +8,7 @@ import { problemError } from '../../src/model/problem.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { targetOf } from '../../src/operate/access/place.js'
 import { change } from '../../src/operate/change/path.js'
-import { applying } from '../../src/operate/reconcile/applying.js'
+import { applying } from '../../src/operate/reconcile/apply.js'
 
 const variables = ['PATH', 'QUORATE_CACHE', 'QUORATE_STATE'] as const
 const before = variables.map((name) => process.env[name])

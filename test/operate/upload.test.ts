@@ -5,8 +5,8 @@ import { afterAll, expect, it } from 'vitest'
 import type { Bundle } from '../../src/bundle/ensure.js'
 import { defaultCluster } from '../../src/config/init.js'
 import { fakeFleet } from '../../src/machine/fake.js'
-import { bundlesOf } from '../../src/operate/reconcile/bundles.js'
-import { hostedUploader, uploader, uploadImages, uploadPrograms } from '../../src/operate/reconcile/upload.js'
+import { bundlesOf } from '../../src/operate/reconcile/install/bundles-by-architecture.js'
+import { hostedUploader, uploader, uploadImages, uploadPrograms } from '../../src/operate/reconcile/install/upload.js'
 import { uploadDir, uploadStamp } from '../../src/steps/programs.js'
 
 const mib = 1024 ** 2

@@ -1,14 +1,14 @@
 import { dirname, join } from 'node:path'
 import { beforeAll, expect, it, vi } from 'vitest'
 import { defaults } from '../../src/config/defaults.js'
-import { quickFaults } from '../../src/faults/table.js'
+import { quickFaults } from '../../src/drill/faults/table.js'
 import { openLab } from '../../src/lab/lab.js'
 import { loadOrDefault } from '../../src/operate/access/load.js'
 import { agnhostImage } from '../../src/render/probe.js'
+import { clusters } from '../e2e/clusters.js'
+import { inOrder } from '../e2e/in-order.js'
+import { expectProven } from '../e2e/proven.js'
 import { findHelm } from '../in-use/helm.js'
-import { clusters } from '../lab/clusters.js'
-import { inOrder } from '../lab/in-order.js'
-import { expectProven } from '../lab/proven.js'
 import type { Plugin } from './plugins.js'
 
 export const patience = { timeout: 180_000, interval: 1000 }

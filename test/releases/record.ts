@@ -4,11 +4,11 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
+import { clusters, machine, started } from '../e2e/clusters.js'
 import { shapes } from '../foreign/hosts.js'
 import { ownersCluster } from '../foreign/owner.js'
 import { makeImage } from '../image/images.js'
 import { findHelm } from '../in-use/helm.js'
-import { clusters, machine, started } from '../lab/clusters.js'
 import { surfaceOf } from '../releases/surface.js'
 
 const out = resolve('.quorate/release')

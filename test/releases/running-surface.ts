@@ -13,7 +13,7 @@ const wordLabels = ['component', 'part', 'status']
 
 /** What the exporter prints for a snapshot with every part. */
 const exporterMetrics = async (root: string): Promise<string[]> => {
-  const files = ['src/server/exporter.ts', 'src/server/metrics.ts', 'test/server/sample.ts']
+  const files = ['src/dashboard/exporter/exporter.ts', 'src/dashboard/exporter/metrics.ts', 'test/dashboard/sample.ts']
   const [{ metricsText }, { metricsOf }, { sampleSnapshot }] = await Promise.all(files.map((file) => import(join(root, file))))
   const empty = metricsOf(sampleSnapshot(0), 0).find(({ rows }) => rows.length === 0)
   if (empty) throw new Error(`the sample snapshot has no value for the metric ${empty.name}`)
@@ -46,7 +46,7 @@ export const monitoringOf = async (root: string): Promise<string[]> => [
     ...[...rest.matchAll(/(\w+)="/g)].map(([, label]) => `metric machine quorate_${name} ${label}`),
   ]),
   ...(await scrapeJobs(root)),
-  ...matchesIn(join(root, 'src/server'), /\bapp\.(\w+)\('(\/[^']*)'/g).map(
+  ...matchesIn(join(root, 'src/dashboard'), /\bapp\.(\w+)\('(\/[^']*)'/g).map(
     ({ file, groups: [method, path] }) => `route ${file.split(/[/.]/)[0]} ${method} ${path.replace(/:\w+/g, '*')}`,
   ),
 ]

@@ -33,7 +33,7 @@ const fromTypes = (root: string): string[] => {
     }
     const exportsOf = (file: string) => checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(join(root, file))))
     const lines: string[] = []
-    for (const [entry, file] of Object.entries({ quorate: 'src/index.ts', 'quorate/history': 'src/history/index.ts' }))
+    for (const [entry, file] of Object.entries({ quorate: 'src/index.ts', 'quorate/history': 'src/drill/history/index.ts' }))
       for (const symbol of exportsOf(file)) {
         const target = symbol.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol
         if (target.flags & SymbolFlags.Type) lines.push(`type ${entry} ${symbol.name}`)

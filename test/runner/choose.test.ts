@@ -22,12 +22,12 @@ describe('the sets of tests', () => {
 
   it('test:all has all that continuous integration runs, and with test:long every file once', () => {
     expect(filesOf('all')).toEqual(expect.arrayContaining(filesOf('basic', 'ci')))
-    expect(filesOf('all')).toEqual(expect.arrayContaining(filesOf('test/lab', 'test/changes')))
+    expect(filesOf('all')).toEqual(expect.arrayContaining(filesOf('test/e2e', 'test/changes')))
     expect([...filesOf('all'), ...filesOf('long')].sort()).toEqual(files)
   })
 
   it('continuous integration covers the path to production, and compiles one version of Kubernetes', () => {
-    const covered = ['lab/life-on-hosts', 'lab/takeover', 'in-use/in-use', 'changes/unpinned-versions'].map(
+    const covered = ['e2e/life-on-hosts', 'e2e/takeover', 'in-use/in-use', 'changes/unpinned-versions'].map(
       (name) => `test/${name}.test.ts`,
     )
     expect(filesOf('basic', 'ci')).toEqual(expect.arrayContaining(covered))
@@ -54,15 +54,15 @@ describe('the sets of tests', () => {
 
 describe('a word of the command line', () => {
   it('selects one file, with what its stage needs', () => {
-    expect(namesOf('./test/lab/undo.test.ts')).toEqual(['build', 'tools', 'bundle', 'lab'])
-    expect(filesOf('./test/lab/undo.test.ts')).toEqual(['test/lab/undo.test.ts'])
+    expect(namesOf('./test/e2e/undo.test.ts')).toEqual(['build', 'tools', 'bundle', 'lab'])
+    expect(filesOf('./test/e2e/undo.test.ts')).toEqual(['test/e2e/undo.test.ts'])
   })
 
   it('selects a folder, and not one whose name starts the same', () => {
-    expect(filesOf('test/lab/')).toEqual(filesOf('lab'))
+    expect(filesOf('test/e2e/')).toEqual(filesOf('lab'))
   })
 
-  it.each(['labs', 'test/lab/none.test.ts', 'constructor'])('is refused if it selects nothing: %s', (word) => {
+  it.each(['labs', 'test/e2e/none.test.ts', 'constructor'])('is refused if it selects nothing: %s', (word) => {
     expect(() => chosen('lint', word)).toThrow(`${word} selects no test`)
   })
 

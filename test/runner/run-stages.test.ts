@@ -4,7 +4,7 @@ import { runStages } from '../../scripts/runner/run-stages.mjs'
 import { summary } from '../../scripts/runner/summary.mjs'
 
 const minute = 60_000
-const [a, b] = ['test/lab/a.test.ts', 'test/lab/b.test.ts']
+const [a, b] = ['test/e2e/a.test.ts', 'test/e2e/b.test.ts']
 const bundle = { name: 'bundle', command: ['make'], minutes: 60 }
 const unit = { name: 'unit', files: ['test/x.test.ts'], minutes: 20, isNamed: true }
 const lab = { name: 'lab', files: [a, b], minutes: 30, machines: true, needs: ['bundle'], isNamed: true }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
+import { faultTable } from '../../src/drill/faults/table.js'
 import { predictFault } from '../../src/drill/predict.js'
-import { faultTable } from '../../src/faults/table.js'
 import { corednsObjects } from '../../src/render/coredns.js'
 import { isRollingOut } from '../../src/steps/coredns/deployment.js'
 import { findPreemptedNode } from '../../src/steps/coredns/preemption.js'

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import type { DrillReport } from '../../src/report/drill-report.js'
-import { expectProven } from '../lab/proven.js'
+import type { DrillReport } from '../../src/drill/report/drill-report.js'
+import { expectProven } from '../e2e/proven.js'
 import { ordinaryComputer } from '../vm/computer.js'
 import { ensureKernel } from '../vm/kernel.js'
 import { denials } from '../vm/machine.js'

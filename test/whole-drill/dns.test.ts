@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { initText } from '../../src/config/init.js'
-import { clusters } from '../lab/clusters.js'
+import { clusters } from '../e2e/clusters.js'
 
 const name = 't-whole-dns'
 const lab = clusters(name)

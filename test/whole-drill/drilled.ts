@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs'
 import { beforeAll, expect } from 'vitest'
 import { parse } from 'yaml'
 import { packageFile } from '../../src/package.js'
+import { clusters } from '../e2e/clusters.js'
 import { imageArchives } from '../in-use/images.js'
-import { clusters } from '../lab/clusters.js'
 
 export const exampleSpec = (name: string) => parse(readFileSync(packageFile(`examples/${name}.yaml`), 'utf8')).spec
 

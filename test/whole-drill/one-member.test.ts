@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { clusters } from '../lab/clusters.js'
+import { clusters } from '../e2e/clusters.js'
 import { exampleSpec } from './drilled.js'
 
 const lab = clusters('t-whole-one-member')

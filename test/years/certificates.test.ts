@@ -2,8 +2,8 @@ import { request } from 'node:https'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { parse } from 'yaml'
-import { clusters, machine } from '../lab/clusters.js'
-import { etcdWarnings } from '../lab/etcd-warnings.js'
+import { clusters, machine } from '../e2e/clusters.js'
+import { etcdWarnings } from '../e2e/etcd-warnings.js'
 
 /** Life of a certificate: the year of this test. */
 const yearS = 240

@@ -4,7 +4,7 @@ import { lifetimes } from '../../src/config/lifetimes.js'
 import { problemCodes } from '../../src/model/problem-codes.js'
 import { stateOf } from '../../src/operate/state/state.js'
 import { openPki } from '../../src/pki/pki.js'
-import { clusters, machine } from '../lab/clusters.js'
+import { clusters, machine } from '../e2e/clusters.js'
 
 const name = 't-ten-years'
 const { state, file, ok, run, settled, kubectl, ssh } = clusters(name)

@@ -4,8 +4,8 @@ import { initText } from '../../src/config/init.js'
 import { openLab } from '../../src/lab/lab.js'
 import { type Cluster, controlPlanes } from '../../src/model/cluster.js'
 import { loadOrDefault } from '../../src/operate/access/load.js'
-import { clusters } from '../lab/clusters.js'
-import { startWriter } from '../lab/writer.js'
+import { clusters } from '../e2e/clusters.js'
+import { startWriter } from '../e2e/writer.js'
 
 const name = 't-random-changes'
 const lab = clusters(name)

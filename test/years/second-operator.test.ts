@@ -9,8 +9,8 @@ import { knownVersions } from '../../src/config/versions.js'
 import { type Lab, openLab } from '../../src/lab/lab.js'
 import { inNamespace } from '../../src/lab/network.js'
 import type { UpgradeResult } from '../../src/operate/commands/upgrade.js'
-import { type Ended, quorate, type RunOptions } from '../lab/quorate.js'
-import { labImage, labState } from '../lab/support.js'
+import { type Ended, quorate, type RunOptions } from '../e2e/quorate.js'
+import { labImage, labState } from '../e2e/support.js'
 
 /** A cluster on hosts whose first operator is lost in the middle of an upgrade, together with their computer. */
 const name = 't-operators'

@@ -17,7 +17,7 @@ export const bundlePrune = defineCommand({
   changes: 'The cache of this computer. No cluster.',
   exits: [0, 1],
   run: async (given, context) => {
-    const [bundle, { bytes, plural }] = await Promise.all([context.load.bundle(), import('../../report/format.js')])
+    const [bundle, { bytes, plural }] = await Promise.all([context.load.bundle(), import('../../drill/report/format.js')])
     const { dryRun, output } = given.flags
     const result = await bundle.prune({ dryRun: dryRun === true })
     if (await printStructured(result, output, context)) return 0

@@ -25,8 +25,8 @@ export const dashboard = defineCommand({
     const [{ serveWatched }, { openBrowser }, { serveDashboard }, { followViews }, { drillsOf, journalOf, lockOf }] = await Promise.all([
       import('../serving.js'),
       import('../open-browser.js'),
-      import('../../server/dashboard/serve.js'),
-      import('../../server/dashboard/views.js'),
+      import('../../dashboard/server/serve.js'),
+      import('../../dashboard/server/views.js'),
       import('../../operate/state/state.js'),
     ])
     const say = (text: string): unknown => context.quiet || context.err.write(`${text}\n`)

@@ -25,8 +25,8 @@ const list = async (file: string | undefined, given: Given, context: Context): P
   const [verbs, { table }, { leftOutLines }, { milliseconds }] = await Promise.all([
     context.load.verbs(),
     import('../output/table.js'),
-    import('../../report/left-out.js'),
-    import('../../report/format.js'),
+    import('../../drill/report/left-out.js'),
+    import('../../drill/report/format.js'),
   ])
   const { plan, cluster } = await verbs.planFaults(file, selectionOf(given), { emit: () => {}, signal: context.signal })
   const value = { cluster: cluster.name, faults: plan.steps.map((one) => one.planned), leftOut: plan.leftOut }
@@ -99,7 +99,7 @@ export const drill = defineCommand({
       context.load.verbs(),
       import('../draw/pen.js'),
       import('../draw/drill-summary.js'),
-      import('../../report/verdict.js'),
+      import('../../drill/report/verdict.js'),
     ])
     const { output, out, seed, forceUnhealthy, compare } = given.flags
     // The prompt must come before the live view uses the terminal.

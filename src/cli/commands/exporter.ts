@@ -30,7 +30,7 @@ export const exporter = defineCommand({
     const { host, port } = parseListen(String(given.flags.listen))
     const [{ serveWatched }, { serveExporter }, { lockOf }] = await Promise.all([
       import('../serving.js'),
-      import('../../server/exporter.js'),
+      import('../../dashboard/exporter/exporter.js'),
       import('../../operate/state/state.js'),
     ])
     return serveWatched(clusterFile(given.args[0], context), context, { drift: given.flags.drift !== false }, async (watcher) => {

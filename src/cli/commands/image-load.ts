@@ -25,7 +25,7 @@ export const imageLoad = defineCommand({
     const [{ withProgress }, { printImageChange }, { plural }, verbs] = await Promise.all([
       import('../progress/stream.js'),
       import('../image-result.js'),
-      import('../../report/format.js'),
+      import('../../drill/report/format.js'),
       context.load.verbs(),
     ])
     const file = clusterFile(flags.file as string | undefined, context)

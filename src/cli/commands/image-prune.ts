@@ -11,7 +11,7 @@ export const imagePrune = defineCommand({
   changes: 'The cache of this computer. No cluster.',
   exits: [0, 1],
   run: async ({ flags }, context) => {
-    const [verbs, { bytes }] = await Promise.all([context.load.verbs(), import('../../report/format.js')])
+    const [verbs, { bytes }] = await Promise.all([context.load.verbs(), import('../../drill/report/format.js')])
     const result = await verbs.pruneImages({ dryRun: flags.dryRun === true })
     if (await printStructured(result, flags.output, context)) return 0
     if (result.bytes === 0) context.out.write('The cache has no images.\n')

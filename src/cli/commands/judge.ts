@@ -30,10 +30,10 @@ export const judge = defineCommand({
       ...(write ? { write: true } : {}),
       ...(typeof compare === 'string' ? { compare } : {}),
     })
-    const { exitStatusOf } = await import('../../report/verdict.js')
+    const { exitStatusOf } = await import('../../drill/report/verdict.js')
     const status = judged.complete ? exitStatusOf(judged.report) : 4
-    if (output === 'junit') context.out.write((await import('../../report/junit.js')).reportJunit(judged.report))
-    else if (output === 'markdown') context.out.write((await import('../../report/markdown.js')).reportMarkdown(judged.report))
+    if (output === 'junit') context.out.write((await import('../../drill/report/junit.js')).reportJunit(judged.report))
+    else if (output === 'markdown') context.out.write((await import('../../drill/report/markdown.js')).reportMarkdown(judged.report))
     else if (!(await printStructured(judged.report, output, context)))
       context.out.write(`${drillSummary(judged, outPen(context), { wide: output === 'wide' }).join('\n')}\n`)
     return status

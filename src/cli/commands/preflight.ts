@@ -33,7 +33,7 @@ export const preflight = defineCommand({
       const [{ hostTable }, { problemsText }, { plural }] = await Promise.all([
         import('../draw/hosts.js'),
         import('../problems.js'),
-        import('../../report/format.js'),
+        import('../../drill/report/format.js'),
       ])
       context.out.write(hostTable(result.hosts))
       if (result.problems.length > 0) context.out.write(`\n${problemsText(result.problems, context.outPalette, () => undefined)}`)

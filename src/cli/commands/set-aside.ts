@@ -9,7 +9,7 @@ import { outputFlag, printStructured } from '../output/format.js'
 const contents = { etcd: 'etcd data', files: 'replaced files', original: 'original, restored by leave' }
 
 const tableOf = async (items: SetAsideList['items']): Promise<string> => {
-  const [{ table }, { bytes }] = await Promise.all([import('../output/table.js'), import('../../report/format.js')])
+  const [{ table }, { bytes }] = await Promise.all([import('../output/table.js'), import('../../drill/report/format.js')])
   const rows = items.map(({ machine, path, kind, sizeBytes, since }) => [
     machine,
     path,

@@ -1,6 +1,6 @@
-import type { ApplicationResult } from '../../report/application-report.js'
-import { resultsOf } from '../../report/application-verdict.js'
-import type { DrillReport } from '../../report/drill-report.js'
+import type { ApplicationResult } from '../../drill/report/application-report.js'
+import { resultsOf } from '../../drill/report/application-verdict.js'
+import type { DrillReport } from '../../drill/report/drill-report.js'
 import type { Pen } from './topology.js'
 
 const signOf = ({ verdict }: Pick<ApplicationResult, 'verdict'>, { paint, glyphs }: Pen): string =>

@@ -1,5 +1,5 @@
+import { milliseconds } from '../../drill/report/format.js'
 import type { ClientFigures } from '../../model/event.js'
-import { milliseconds } from '../../report/format.js'
 import { table } from '../output/table.js'
 import type { Pen } from './topology.js'
 

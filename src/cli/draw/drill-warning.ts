@@ -1,10 +1,10 @@
 import { longestHoldMs } from '../../drill/await-outage-end.js'
+import { faultsDir, tablePrefix, unitPrefix } from '../../drill/faults/inject/names.js'
+import { candidatesOf } from '../../drill/faults/on-hosts.js'
 import type { DrillPlan } from '../../drill/plan-drill.js'
-import { faultsDir, tablePrefix, unitPrefix } from '../../faults/inject/names.js'
-import { candidatesOf } from '../../faults/on-hosts.js'
+import { milliseconds } from '../../drill/report/format.js'
+import { leftOutLines } from '../../drill/report/left-out.js'
 import type { Cluster } from '../../model/cluster.js'
-import { milliseconds } from '../../report/format.js'
-import { leftOutLines } from '../../report/left-out.js'
 import { table } from '../output/table.js'
 
 type Step = DrillPlan['steps'][number]

@@ -1,4 +1,4 @@
-import type { HostResult } from '../../operate/reconcile/inspect-hosts.js'
+import type { HostResult } from '../../operate/reconcile/validation/inspect-hosts.js'
 import { table } from '../output/table.js'
 
 const statusNames: Readonly<Record<HostResult['status'], string>> = {

@@ -1,8 +1,8 @@
 import { printable } from '../../doctor/printable.js'
+import { plural } from '../../drill/report/format.js'
 import { hasVirtualIp } from '../../model/cluster.js'
 import type { ObservedCluster } from '../../operate/commands/observe.js'
 import { userEndpointUrl } from '../../render/endpoint.js'
-import { plural } from '../../report/format.js'
 
 /** The result of `quorate adopt --observe`. `login`: the flags with which the hosts were reached. */
 export const observedText = ({ cluster, unexamined }: ObservedCluster, login: string): string => {

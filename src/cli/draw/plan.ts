@@ -1,5 +1,5 @@
+import { plural } from '../../drill/report/format.js'
 import { allSteps, type Batch, type Plan, type PlannedStep, roundsIn } from '../../model/plan.js'
-import { plural } from '../../report/format.js'
 import { duration } from '../duration.js'
 import { table } from '../output/table.js'
 import { problemLines } from '../problems.js'

@@ -1,5 +1,5 @@
+import { plural } from '../../drill/report/format.js'
 import type { Updated, UpdatePlan } from '../../operate/commands/update/update.js'
-import { plural } from '../../report/format.js'
 import { duration } from '../duration.js'
 import { claimsLine } from './claims.js'
 import { clientLines } from './client-figures.js'

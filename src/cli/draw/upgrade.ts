@@ -1,6 +1,6 @@
+import { plural } from '../../drill/report/format.js'
 import { allSteps, roundsIn } from '../../model/plan.js'
 import type { UpgradePlan, UpgradeResult } from '../../operate/commands/upgrade.js'
-import { plural } from '../../report/format.js'
 import { duration } from '../duration.js'
 import { brokenClaims, claimsLine } from './claims.js'
 import { clientLines } from './client-figures.js'

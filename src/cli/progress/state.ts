@@ -1,7 +1,7 @@
+import { phaseWords } from '../../drill/report/phase-words.js'
 import type { CheckResult } from '../../model/check.js'
 import type { Event } from '../../model/event.js'
 import type { Problem } from '../../model/problem.js'
-import { phaseWords } from '../../report/phase-words.js'
 
 export interface Amount {
   done: number

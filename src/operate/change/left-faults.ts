@@ -1,6 +1,6 @@
 import { waitForClaims } from '../../check/wait.js'
 import { repairedWithinMs } from '../../drill/drill-faults.js'
-import { undoOpenFaults } from '../../faults/undo-open.js'
+import { undoOpenFaults } from '../../drill/faults/undo-open.js'
 import { type MachineSpec, sameMachine } from '../../model/cluster.js'
 import { reachedAs, type Target, targetOf } from '../access/place.js'
 import { withSession } from '../access/target.js'

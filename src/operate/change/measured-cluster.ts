@@ -1,8 +1,8 @@
+import { parseProbes } from '../../drill/probes/application/probe.js'
+import type { MeasuredCluster } from '../../drill/probes/measured-cluster.js'
 import type { Lab } from '../../lab/lab.js'
 import { mountedCgroups } from '../../lab/mounted-cgroups.js'
 import { withoutMachines } from '../../model/cluster.js'
-import { parseProbes } from '../../probes/application/probe.js'
-import type { MeasuredCluster } from '../../probes/measured-cluster.js'
 import { currentAccess, type Session } from '../access/session.js'
 
 /** Converts the cluster of a session for `measureDuring`. Throws cluster-not-built if this computer has no keys for it, and probe-invalid. */

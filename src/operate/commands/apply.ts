@@ -3,8 +3,8 @@ import { loadOrDefault } from '../access/load.js'
 import { targetOf } from '../access/place.js'
 import { change } from '../change/path.js'
 import type { ApplyOptions } from '../options.js'
-import { applying } from '../reconcile/applying.js'
-import type { ApplyResult } from '../reconcile/run-round.js'
+import { applying } from '../reconcile/apply.js'
+import type { ApplyResult } from '../reconcile/run/run-round.js'
 
 export type { ApplyResult }
 

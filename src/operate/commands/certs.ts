@@ -8,11 +8,11 @@ import { renewLeaves } from '../../pki/leaves.js'
 import { findTarget, withReader } from '../access/target.js'
 import { change } from '../change/path.js'
 import type { ApplyOptions, VerbOptions } from '../options.js'
-import { applying } from '../reconcile/applying.js'
-import { isHalfApplied, withoutOtherEdits } from '../reconcile/other-edits.js'
-import { renewOldAuthorities } from '../reconcile/renew-old-authorities.js'
-import type { KeyEdit } from '../reconcile/round.js'
-import type { ApplyResult } from '../reconcile/run-round.js'
+import { applying } from '../reconcile/apply.js'
+import type { KeyEdit } from '../reconcile/plan/round.js'
+import { renewOldAuthorities } from '../reconcile/renew-expiring-cas.js'
+import type { ApplyResult } from '../reconcile/run/run-round.js'
+import { isHalfApplied, withoutOtherEdits } from '../reconcile/validation/other-edits.js'
 
 export interface CertificateRow {
   /** Undefined for the credentials on this computer. */

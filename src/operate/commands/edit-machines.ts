@@ -13,9 +13,9 @@ import { findTarget } from '../access/target.js'
 import type { Intent } from '../change/command.js'
 import { change } from '../change/path.js'
 import type { ApplyOptions } from '../options.js'
-import { applying } from '../reconcile/applying.js'
-import { formerMachines } from '../reconcile/former-machines.js'
-import type { ApplyResult } from '../reconcile/run-round.js'
+import { applying } from '../reconcile/apply.js'
+import { formerMachines } from '../reconcile/machines/previous-machines.js'
+import type { ApplyResult } from '../reconcile/run/run-round.js'
 import { type EditedFile, editClusterFile } from './edit-cluster-file.js'
 
 export interface NewMachine {

@@ -11,8 +11,8 @@ import { withApiRelay } from '../access/api-relay.js'
 import { requireRunning } from '../access/running.js'
 import { findRunning, withReader } from '../access/target.js'
 import type { VerbOptions } from '../options.js'
-import { writeKubeconfig } from '../reconcile/build.js'
-import { kubectlFor } from '../reconcile/bundle.js'
+import { kubectlFor } from '../reconcile/install/prepare-bundle.js'
+import { writeKubeconfig } from '../reconcile/plan/build.js'
 
 /**
  * Writes the administrator's kubeconfig on this computer again. Throws cluster-not-built if the cluster was never created from this

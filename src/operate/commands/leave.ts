@@ -17,8 +17,8 @@ import type { Context } from '../change/context.js'
 import { planTree, runTree, type Tree } from '../change/engine.js'
 import { change } from '../change/path.js'
 import type { ChangeOptions, VerbOptions } from '../options.js'
-import { formerMachines } from '../reconcile/former-machines.js'
-import { containersToRestart, removeCluster } from '../reconcile/remove-cluster.js'
+import { formerMachines } from '../reconcile/machines/previous-machines.js'
+import { containersToRestart, removeCluster } from '../reconcile/machines/remove-cluster.js'
 
 export interface LeavePlan {
   cluster: Cluster

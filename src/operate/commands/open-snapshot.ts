@@ -16,7 +16,7 @@ import { authorityDigest } from '../../render/identity.js'
 import { type Target, targetOf } from '../access/place.js'
 import { findTarget } from '../access/target.js'
 import type { ApplyOptions, VerbOptions } from '../options.js'
-import { bundlesOf } from '../reconcile/bundles.js'
+import { bundlesOf } from '../reconcile/install/bundles-by-architecture.js'
 import { readApplied, readIntended } from '../state/applied.js'
 import { stateOf } from '../state/state.js'
 

@@ -6,7 +6,7 @@ import { requireOwnership } from '../access/ownership.js'
 import { targetOf } from '../access/place.js'
 import { asStage } from '../change/stages.js'
 import type { PlanOptions } from '../options.js'
-import { type HostResult, inspectHosts } from '../reconcile/inspect-hosts.js'
+import { type HostResult, inspectHosts } from '../reconcile/validation/inspect-hosts.js'
 
 export interface PreflightResult {
   cluster: Cluster

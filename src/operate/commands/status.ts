@@ -8,9 +8,9 @@ import type { Observed } from '../../model/observed.js'
 import { setAsideOn } from '../../observe/set-aside.js'
 import { logIn } from '../access/log-in.js'
 import { withReader } from '../access/target.js'
+import { checkRestore } from '../backup/unfinished-restore.js'
 import { observing } from '../change/claims-work.js'
 import type { VerbOptions } from '../options.js'
-import { checkRestore } from '../reconcile/unfinished-restore.js'
 import type { SetAsideList } from './set-aside.js'
 
 const setAsideMs = 3000

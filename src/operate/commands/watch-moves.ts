@@ -1,7 +1,7 @@
 import { monotonicMs, pause } from '../../base/clock.js'
+import { startSamplers } from '../../drill/probes/samplers/start.js'
+import { ownership } from '../../drill/probes/timeline.js'
 import { problemError } from '../../model/problem.js'
-import { startSamplers } from '../../probes/samplers/start.js'
-import { ownership } from '../../probes/timeline.js'
 import { withReader } from '../access/target.js'
 import type { VerbOptions } from '../options.js'
 

@@ -5,7 +5,7 @@ import type { Drift } from '../../model/snapshot.js'
 import { parseOwner } from '../../run/lock-owner.js'
 import { findTarget } from '../access/target.js'
 import { preview } from '../change/path.js'
-import { proposalToApply } from '../reconcile/applying.js'
+import { proposalToApply } from '../reconcile/apply.js'
 import { lockOf, type StateDir } from '../state/state.js'
 
 /** Whether a process of this computer changes or drills the cluster. Does not touch its lock. */

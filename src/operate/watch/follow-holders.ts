@@ -1,9 +1,9 @@
 import { setMaxListeners } from 'node:events'
 import { type Clock, pause } from '../../base/clock.js'
 import { fallBackTo } from '../../base/trace.js'
+import { ownerScript } from '../../drill/probes/samplers/owner-script.js'
 import type { Machine } from '../../machine/machine.js'
 import { hasLogin } from '../../model/condition.js'
-import { ownerScript } from '../../probes/samplers/owner-script.js'
 import type { Target } from '../access/place.js'
 import { beatMs, type Holders, silentAfterMs } from './holders.js'
 

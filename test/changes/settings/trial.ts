@@ -1,5 +1,5 @@
 import { expect } from 'vitest'
-import { clusters, machine } from '../../lab/clusters.js'
+import { clusters, machine } from '../../e2e/clusters.js'
 
 /** A cluster whose file can have some settings, or none. */
 export type Trial = ReturnType<typeof trialOf>

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { type Cluster, controlPlanes } from '../../../model/cluster.js'
 import type { Target } from '../../../operate/access/place.js'
-import type { KeyEdit, Preparation, Round } from '../../../operate/reconcile/round.js'
+import type { KeyEdit, Preparation, Round } from '../../../operate/reconcile/plan/round.js'
 import type { StateDir } from '../../../operate/state/state.js'
 import { phase, type Stage } from '../../../plan/phases.js'
 import type { StepWork } from '../../../steps/step.js'

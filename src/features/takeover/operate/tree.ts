@@ -1,7 +1,7 @@
 import { type Cluster, controlPlanes, nodes, sameMachine } from '../../../model/cluster.js'
 import type { Session } from '../../../operate/access/session.js'
 import type { Contribution } from '../../../operate/change/contribution.js'
-import { formerEntry } from '../../../operate/reconcile/pinned-clients.js'
+import { formerEntry } from '../../../operate/reconcile/machines/pinned-clients.js'
 import { possibleFiles } from '../../../operate/state/applied.js'
 import { isColocated } from '../../../render/endpoint.js'
 import type { Adopted } from '../../../steps/context.js'

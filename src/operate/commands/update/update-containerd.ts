@@ -7,9 +7,9 @@ import { programsTrialPath } from '../../../steps/node-trial/record.js'
 import { notifyUnit } from '../../../steps/pending.js'
 import { installPrograms } from '../../../steps/programs.js'
 import type { StepWork } from '../../../steps/step.js'
-import { programsOf } from '../../reconcile/bundle.js'
-import { bundlesOf } from '../../reconcile/bundles.js'
-import { uploadPrograms } from '../../reconcile/upload.js'
+import { bundlesOf } from '../../reconcile/install/bundles-by-architecture.js'
+import { programsOf } from '../../reconcile/install/prepare-bundle.js'
+import { uploadPrograms } from '../../reconcile/install/upload.js'
 import type { ComponentUpdate, FindUpdate } from './component-update.js'
 
 /** Programs that run containers. containerd is tested with this version of runc. */

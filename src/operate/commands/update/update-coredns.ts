@@ -2,9 +2,9 @@ import { nodes } from '../../../model/cluster.js'
 import { hasCoredns } from '../../../model/node.js'
 import { corednsEffects, observeCoredns, replaceCoredns } from '../../../steps/coredns/version.js'
 import { isNewer, updateText } from '../../../steps/newer-version.js'
-import { programsOf } from '../../reconcile/bundle.js'
-import { bundlesOf } from '../../reconcile/bundles.js'
-import { uploadImages } from '../../reconcile/upload.js'
+import { bundlesOf } from '../../reconcile/install/bundles-by-architecture.js'
+import { programsOf } from '../../reconcile/install/prepare-bundle.js'
+import { uploadImages } from '../../reconcile/install/upload.js'
 import type { FindUpdate } from './component-update.js'
 
 /** A newer CoreDNS in this release of quorate. Its Deployment replaces one pod after another. */

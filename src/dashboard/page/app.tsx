@@ -1,0 +1,69 @@
+import { render, type VNode } from 'preact'
+import { plural } from '../../drill/report/format.js'
+import { Run } from './activity.js'
+import { answerOf } from './answer.js'
+import { Checks } from './checks.js'
+import { connect, type Received } from './connection.js'
+import { Hero } from './hero.js'
+import { Machines } from './machines.js'
+import { Badge } from './parts.js'
+import { Drift, DueSoon, Latency, Leaders, Reports } from './side.js'
+import { timeOfDay } from './time.js'
+
+const Page = ({ view, samples, ...clock }: Received): VNode => {
+  if (view === undefined) return <p class="waiting">{clock.lost ? 'quorate dashboard does not respond.' : 'Connecting to quorate…'}</p>
+  const { snapshot, activity, reports } = view
+  const { name, version, balancer, observed, hostedBy } = snapshot.cluster
+  const answer = answerOf(snapshot, clock)
+  // A tab in the background shows the answer too.
+  const title = `${answer.word}: ${name} · quorate`
+  if (document.title !== title) document.title = title
+  const facts = [
+    `Kubernetes ${version}`,
+    plural(snapshot.machines.length, 'machine'),
+    balancer,
+    observed && 'observed',
+    hostedBy && `hosted by ${hostedBy}`,
+  ]
+  const run = activity && <Run activity={activity} clock={clock} />
+  const running = activity?.state === 'running'
+  return (
+    <div class={clock.lost ? 'page lost' : 'page'}>
+      <header class="top">
+        <p>
+          <b>{name}</b> {facts.filter(Boolean).join(' · ')}
+        </p>
+        <p role="status">
+          {clock.lost ? <Badge mark="bad">Disconnected since {timeOfDay(clock.nowMs)}</Badge> : <span class="badge live">Connected</span>}
+        </p>
+      </header>
+      <main>
+        {snapshot.troubles.map((text) => (
+          <p class="trouble" role="alert" key={text}>
+            {text}
+          </p>
+        ))}
+        <Hero view={view} answer={answer} clock={clock} />
+        <div class={running ? 'columns busy' : 'columns'}>
+          <div class="wide">
+            <Machines snapshot={snapshot} clock={clock} />
+            <Checks snapshot={snapshot} clock={clock} />
+          </div>
+          <div class="side">
+            {running && run}
+            <Latency snapshot={snapshot} clock={clock} samples={samples} />
+            <Leaders snapshot={snapshot} clock={clock} />
+            <DueSoon snapshot={snapshot} clock={clock} />
+            <Drift snapshot={snapshot} clock={clock} />
+            {!running && run}
+            <Reports reports={reports} />
+          </div>
+        </div>
+      </main>
+    </div>
+  )
+}
+
+const root = document.getElementById('app') ?? document.body
+root.replaceChildren()
+connect((received) => render(<Page {...received} />, root))

@@ -1,0 +1,48 @@
+import { printable } from '../../drill/report/html/markup.js'
+import { heartbeatMs, type View } from '../../model/view.js'
+
+/** One measurement of the endpoint. `ms` is null without a successful request. */
+export interface Sample {
+  atMs: number
+  ms: number | null
+  failed: boolean
+}
+
+export interface Received {
+  view?: View
+  /** The server's time in its last message. The browser's own clock may differ. */
+  nowMs: number
+  /** The server does not respond, so nothing is current. */
+  lost: boolean
+  /** The latency of the endpoint since the page was opened, for five minutes at most. */
+  samples: readonly Sample[]
+}
+
+const keptMs = 300_000
+
+const withSample = (samples: readonly Sample[], { snapshot: { endpoint } }: View): readonly Sample[] => {
+  if (endpoint === undefined || endpoint.atMs <= (samples.at(-1)?.atMs ?? 0)) return samples
+  const { atMs, ready, latencyMs = null } = endpoint
+  return [...samples.filter((one) => one.atMs > atMs - keptMs), { atMs, ms: ready ? latencyMs : null, failed: !ready }]
+}
+
+/** Calls `show` after each message of the server, and when the server is lost. The browser reconnects by itself. */
+export const connect = (show: (received: Received) => void): void => {
+  let received: Received = { nowMs: 0, lost: false, samples: [] }
+  let silence: ReturnType<typeof setTimeout> | undefined
+  const update = (change: Partial<Received>): void => {
+    received = { ...received, ...change }
+    clearTimeout(silence)
+    // A server that is frozen, or a tunnel that is cut, leaves the connection open.
+    if (!received.lost) silence = setTimeout(() => update({ lost: true }), 3 * heartbeatMs)
+    show(received)
+  }
+  const events = new EventSource('events')
+  events.addEventListener('message', ({ data }: MessageEvent<string>) => {
+    const view = JSON.parse(data, (_, value: unknown) => (typeof value === 'string' ? printable(value) : value)) as View
+    update({ view, nowMs: Date.parse(view.at), lost: false, samples: withSample(received.samples, view) })
+  })
+  events.addEventListener('heartbeat', ({ data }: MessageEvent<string>) => update({ nowMs: Date.parse(data), lost: false }))
+  events.addEventListener('error', () => update({ lost: true }))
+  update({})
+}

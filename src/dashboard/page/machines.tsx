@@ -1,0 +1,53 @@
+import type { VNode } from 'preact'
+import { plural } from '../../drill/report/format.js'
+import { drawMap } from '../../drill/report/html/map.js'
+import type { Snapshot } from '../../model/snapshot.js'
+import { Folded, useWidth } from './parts.js'
+import { drawingOf, reasonsOf, tileOf, versionOf } from './tiles.js'
+import type { Clock } from './time.js'
+
+interface Props {
+  snapshot: Snapshot
+  clock: Clock
+}
+
+const Table = ({ snapshot, clock }: Props): VNode => (
+  // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it
+  <div class="scroll" tabIndex={0}>
+    <table>
+      <thead>
+        <tr>
+          {['Machine', 'Address', 'Zone', 'Roles', 'Version', 'State'].map((title) => (
+            <th key={title}>{title}</th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {snapshot.machines.map((machine) => (
+          <tr key={machine.name}>
+            <th>{machine.name}</th>
+            <td>{machine.address}</td>
+            <td>{machine.zone}</td>
+            <td>{machine.roles.join(', ')}</td>
+            <td>{[versionOf(machine), machine.etcd?.version && `etcd ${machine.etcd.version}`].filter(Boolean).join(', ')}</td>
+            <td>{[...tileOf(machine, snapshot, clock).chips.map((one) => one.text), ...reasonsOf(machine)].join(', ')}</td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  </div>
+)
+
+export const Machines = ({ snapshot, clock }: Props): VNode => {
+  const [element, width] = useWidth()
+  // The drawing is Markup, so all text in it is escaped. The browser gets it again only if it differs.
+  const drawn = width === 0 ? '' : drawMap({ ...drawingOf(snapshot, clock), width }).text
+  return (
+    <section class="card" aria-label="Topology">
+      <div ref={element} dangerouslySetInnerHTML={{ __html: drawn }} />
+      <Folded summary={`${plural(snapshot.machines.length, 'machine')} as a table`}>
+        {() => <Table snapshot={snapshot} clock={clock} />}
+      </Folded>
+    </section>
+  )
+}

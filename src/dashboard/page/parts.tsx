@@ -1,0 +1,94 @@
+import type { ComponentChildren, RefObject, VNode } from 'preact'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { type Mark, shape } from '../../drill/report/html/marks.js'
+import type { Seen } from '../../model/snapshot.js'
+import { partsOf } from './remedy.js'
+import { type Clock, isStale, when } from './time.js'
+
+/** Without a `label`, the words next to it must say the same. */
+export const Sign = ({ mark, label }: { mark: Mark; label?: string }): VNode => (
+  <svg
+    class={`sign ${mark}`}
+    viewBox="0 0 16 16"
+    role="img"
+    aria-label={label}
+    aria-hidden={label === undefined}
+    dangerouslySetInnerHTML={{ __html: shape(mark).text }}
+  />
+)
+
+export const Badge = ({ mark, children }: { mark: Mark; children: ComponentChildren }): VNode => (
+  <span class={`badge ${mark}`}>
+    <Sign mark={mark} />
+    {children}
+  </span>
+)
+
+export const Age = ({ part, clock }: { part: Seen | undefined; clock: Clock }): VNode | null => {
+  if (part === undefined) return null
+  return isStale(part, clock) ? (
+    <Badge mark="open">stale: seen {when(part.atMs, clock)}</Badge>
+  ) : (
+    <span class="small">{when(part.atMs, clock)}</span>
+  )
+}
+
+export const Card = ({ title, aside, children }: { title: string; aside?: ComponentChildren; children: ComponentChildren }): VNode => (
+  <section class="card" aria-label={title}>
+    <header>
+      <h2>{title}</h2>
+      {aside}
+    </header>
+    {children}
+  </section>
+)
+
+export const Command = ({ text }: { text: string }): VNode => {
+  const [label, setLabel] = useState('Copy')
+  const code = useRef<HTMLElement>(null)
+  const copy = async (): Promise<void> => {
+    try {
+      await navigator.clipboard.writeText(text)
+      setLabel('Copied')
+    } catch {
+      if (code.current) getSelection()?.selectAllChildren(code.current)
+      setLabel('Press Ctrl+C')
+    }
+    setTimeout(() => setLabel('Copy'), 2000)
+  }
+  return (
+    <div class="command">
+      <code ref={code}>{text}</code>
+      <button type="button" onClick={copy} aria-live="polite">
+        {label}
+      </button>
+    </div>
+  )
+}
+
+export const Remedy = ({ text }: { text: string }): VNode => (
+  <div class="remedy">{partsOf(text).map((part) => (part.isCommand ? <Command text={part.text} /> : <p>{part.text}</p>))}</div>
+)
+
+/** Its content exists only while it is open, so that it costs nothing at rest. */
+export const Folded = ({ summary, children }: { summary: string; children: () => ComponentChildren }): VNode => {
+  const [open, setOpen] = useState(false)
+  return (
+    <details onToggle={(event) => setOpen(event.currentTarget.open)}>
+      <summary>{summary}</summary>
+      {open && children()}
+    </details>
+  )
+}
+
+/** The width of an element in pixels; 0 before it is laid out. */
+export const useWidth = (): [RefObject<HTMLDivElement | null>, number] => {
+  const element = useRef<HTMLDivElement>(null)
+  const [width, setWidth] = useState(0)
+  useLayoutEffect(() => {
+    const observer = new ResizeObserver(([entry]) => setWidth(Math.floor(entry?.contentRect.width ?? 0)))
+    if (element.current) observer.observe(element.current)
+    return () => observer.disconnect()
+  }, [])
+  return [element, width]
+}

@@ -1,0 +1,91 @@
+import { apiServerCount, type Cluster, etcdMachines, hasVirtualIp, topologyOf, withRole, workers } from '../../model/cluster.js'
+import { type Condition, managed } from '../../model/condition.js'
+import type { ObservedManager } from '../../virtual-ip/faults.js'
+
+export const always: Condition = { holds: () => true, otherwise: '' }
+
+export const withVirtualIp: Condition = { holds: hasVirtualIp, otherwise: 'the cluster has no virtual IP' }
+
+export const withTwoBalancers: Condition = {
+  holds: (cluster) => hasVirtualIp(cluster) && withRole(cluster, 'balancer').length > 1,
+  otherwise: 'the cluster does not have two load balancers with a virtual IP',
+}
+
+export const withOtherThanBalancers: Condition = {
+  holds: (cluster) => hasVirtualIp(cluster) && cluster.machines.some((one) => !one.roles.includes('balancer')),
+  otherwise: 'the cluster has no virtual IP, or no machine without the role balancer',
+}
+
+/** The other members still have a majority if one is lost. */
+export const withEtcdMajority: Condition = {
+  holds: (cluster) => topologyOf(cluster) !== 'user-etcd' && etcdMachines(cluster).length >= 3,
+  otherwise: 'the cluster does not have three etcd members that quorate manages',
+}
+
+export const withServers: Condition = {
+  holds: (cluster) => apiServerCount(cluster) >= 2,
+  otherwise: 'the cluster has only one API server',
+}
+
+/** The control plane runs on several nodes of another cluster. */
+export const withHost: Condition = {
+  holds: (cluster) => cluster.hosted !== undefined && apiServerCount(cluster) >= 2,
+  otherwise: 'the control plane does not run on several nodes of another cluster',
+}
+
+export const withWorkers: Condition = { holds: (cluster) => workers(cluster).length > 0, otherwise: 'the cluster has no workers' }
+
+export const withControlPlaneMachines: Condition = {
+  holds: (cluster) => cluster.hosted === undefined,
+  otherwise: 'the control plane runs on the nodes of another cluster',
+}
+
+export const withStackedEtcd: Condition = {
+  holds: (cluster) => cluster.hosted === undefined && topologyOf(cluster) === 'stacked',
+  otherwise: 'etcd does not run on control plane machines',
+}
+
+/** Workers remain if all control planes are lost. */
+export const withSeparateWorkers: Condition = {
+  holds: (cluster) => cluster.hosted === undefined && workers(cluster).some((one) => !one.roles.includes('control-plane')),
+  otherwise: 'the cluster has no control plane machines, or no worker besides them',
+}
+
+export const withZones: Condition = {
+  holds: (cluster) => new Set(cluster.machines.map((one) => one.zone)).size > 1,
+  otherwise: 'the cluster has only one zone',
+}
+
+export const withoutZones: Condition = {
+  holds: (cluster) => !withZones.holds(cluster) && cluster.machines.length > 1,
+  otherwise: 'the faults of zones take every machine in turn, or the cluster has only one',
+}
+
+/** A DNS name that the file has in place of an address. */
+export const dnsNameOf = ({ endpoint, machines }: Cluster): string | undefined =>
+  endpoint.name ?? machines.find(({ hostName }) => hostName !== undefined)?.hostName
+
+export const withName: Condition = {
+  holds: (cluster) => dnsNameOf(cluster) !== undefined,
+  otherwise: 'neither the endpoint nor a host has a DNS name',
+}
+
+export const withEtcdTools = managed('it needs etcdctl and the files of etcd where quorate installs them')
+
+/** Routers and other machines keep the last announcement of an address for minutes or hours. */
+export const withAnnouncements = managed('only the balancers that quorate configures are known to announce their address again')
+
+/** A systemd service runs this program on every machine that has it. A static pod cannot be stopped like one. */
+export const withService = (program: 'proxy' | ObservedManager): Condition => ({
+  holds: ({ observed }) => Object.values(observed?.machines ?? {}).every((machine) => !machine[program] || machine[program].unit),
+  otherwise: `the ${program === 'proxy' ? 'proxy' : `program ${program}`} is no systemd service`,
+})
+
+/** systemd or kubelet can start this program again on every machine that has it. */
+export const withRestart = (program: 'proxy' | ObservedManager | 'etcd'): Condition => ({
+  holds: ({ observed }) =>
+    Object.values(observed?.machines ?? {}).every(
+      ({ [program]: found }) => !found || found.unit !== undefined || found.manifest !== undefined,
+    ),
+  otherwise: `neither systemd nor kubelet runs ${program === 'proxy' ? 'the proxy' : program}, so it would have to be started by hand`,
+})

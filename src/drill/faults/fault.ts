@@ -1,0 +1,177 @@
+import type { KernelVersion } from '../../base/kernel.js'
+import type { Cluster, MachineSpec } from '../../model/cluster.js'
+import type { Condition } from '../../model/condition.js'
+import type { OwnLoss } from '../../virtual-ip/outages.js'
+import type { ProbeClass } from '../probes/samples.js'
+import type { Domain, FaultCategory } from '../report/drill-report.js'
+
+/** The role of the affected machines. Roles move between machines, so the machines are chosen right before the fault. */
+export type VictimRole =
+  | 'nothing'
+  | 'etcd leader'
+  | 'etcd follower'
+  | 'etcd leader and a follower'
+  | 'as many etcd members as quorum cannot spare'
+  | 'API server behind the endpoint'
+  | 'another API server'
+  | 'API server with an etcd of its own'
+  | 'controller-manager leader'
+  | 'scheduler leader'
+  | 'virtual IP holder'
+  | 'virtual IP holder and another balancer'
+  | 'every balancer'
+  | 'every control plane'
+  | 'machine without the role balancer'
+  | 'worker'
+  | 'every worker'
+  | 'one machine with CoreDNS'
+  | 'every machine with CoreDNS'
+  | 'zone'
+  | 'each machine in turn'
+  | 'every machine'
+
+/** Input for the parameters of a script. */
+export interface FaultContext {
+  cluster: Cluster
+  /** The machine on which the script runs. */
+  machine: MachineSpec
+  /** All affected machines, including this one, in the order of their selection. The first one has the role. */
+  victims: readonly MachineSpec[]
+  /** Unique among faults that are open at the same time. Part of the names of files, units and tables on the machine. */
+  id: string
+}
+
+export type ScriptParameters = Readonly<Record<string, string | number>>
+
+/** How a fault is injected. All mechanisms except scripts act on a lab machine from outside. */
+export type Mechanism =
+  | { kind: 'nothing' }
+  /** The clients of the drill lose their way to the endpoint. Nothing changes on any machine. */
+  | { kind: 'probe-path' }
+  /**
+   * guest/faults/SCRIPT.sh, run as root on each affected machine. Each of these actions can be repeated at any time:
+   * - `prepare` (optional): work that is not part of the fault itself, done before the baseline is measured
+   * - `inject`: injects the fault
+   * - `effect`: exits 0 and prints the proof when the fault is active; repeated until then
+   * - `undo`: reverts the fault and the preparation, even partial ones. Does nothing if there is no fault. A timer runs it, too
+   * - `undone`: exits 0 and prints the proof when the fault is gone; repeated until then
+   */
+  | { kind: 'script'; script: string; parameters: (context: FaultContext) => ScriptParameters }
+  /** No power until the fault is reverted: no FIN, no RST, no further writes. */
+  | { kind: 'power' }
+  /** All affected machines lose power and boot again in random order, which is part of the fault. */
+  | { kind: 'power-cycle' }
+  /** All processes of the machine stop; its kernel still responds on the network. */
+  | { kind: 'freeze' }
+  /** A clean reboot, started on the machine. */
+  | { kind: 'reboot' }
+
+/** Name of a prediction in predict.ts. */
+export type PredictionKey =
+  | 'nothing'
+  | 'api-server-killed'
+  | 'api-server-stopped'
+  | 'api-server-frozen'
+  | 'api-server-without-store'
+  | 'proxy-killed'
+  | 'proxy-frozen'
+  | 'proxy-stopped'
+  | OwnLoss
+  | 'etcd-leader-lost'
+  | 'etcd-leader-stuck'
+  | 'etcd-leader-stopped'
+  | 'etcd-leader-moved'
+  | 'etcd-follower-lost'
+  | 'holder-lost'
+  | 'holder-deaf'
+  | 'holder-cut-off'
+  | 'servers-cut'
+  | 'holder-stopped'
+  | 'address-claimed'
+  | 'control-plane-lost'
+  | 'control-plane-stopped'
+  | 'carrier-lost'
+  | 'zone-lost'
+  | 'pods-entry'
+  | 'dns-pod-lost'
+  | 'cold-start'
+  | 'pods-without-api'
+  | 'dns-without-api'
+  | 'overload'
+  | 'leases'
+  | 'controllers'
+  | 'probe-path-cut'
+  | 'unbounded'
+
+export interface Expectations {
+  /** The class of clients that the prediction applies to. Default `new connection`. */
+  headline?: ProbeClass
+  /** Predictions that limit other classes of clients. */
+  also?: Partial<Record<ProbeClass, PredictionKey>>
+  /** The fault itself creates two holders of the virtual IP, so they do not count as a failure of the cluster. */
+  splitIsTheFault?: true
+  /** If the victim is a balancer, it may have the virtual IP beside another one for so long. Then it must have noticed that it is cut off. */
+  splitLimitMs?: number
+  /** The samples of all balancers must show that the virtual IP never had two holders, however briefly. */
+  oneHolder?: true
+  /** No balancer may have the virtual IP, so the endpoint fails by design. It must return after the revert. */
+  noHolder?: true
+  /** No other balancer would do better, so the virtual IP must stay on its machine without a gap. */
+  holderStays?: true
+  /** The holder is frozen with the address. The drill measures how long it keeps it after the revert. */
+  thaws?: true
+  /** No API server runs during the fault, so failures of clients of the API are expected. `headline` names a class that needs no API. */
+  apiLost?: true
+  /**
+   * The fault slows the cluster down and removes nothing. Late answers are expected. Lost writes, a time in which no API server accepts
+   * connections, and a service that does not return after the revert are failures.
+   */
+  slow?: true
+  /** A claim of `quorate check` that must be false while the fault is active. This proves that the check detects the fault. */
+  claimSeen?: string
+  /** Time limit for all claims to hold again after the revert. Default 120,000. */
+  redundancyMs?: number
+}
+
+/**
+ * Defines one fault: the target, how it is injected and reverted (`mechanism`), the proofs of both, and the permitted effect on users. The
+ * faults are in faults/table/.
+ */
+export interface FaultSpec {
+  id: string
+  title: string
+  category: FaultCategory
+  control?: 'must-fail' | 'must-hold'
+  description: string
+  victim: VictimRole
+  mechanism: Mechanism
+  /** Descriptions of the proofs that the fault is active and that it is gone. */
+  inForceWhen: string
+  goneWhen: string
+  /** Failure domains that are completely lost while the fault is active. */
+  lost: (victims: readonly MachineSpec[], cluster: Cluster) => Domain[]
+  predicted: PredictionKey
+  expects: Expectations
+  /** Maximum time from the injection to the proof that the fault is active. Default 20,000. */
+  effectWithinMs?: number
+  /** How long the fault stays active after its proof. */
+  holdMs: number
+  /** After the revert, new connections must succeed for this long without a failure. */
+  settleMs: number
+  /** The id of the only manager of the virtual IP that the fault is about. */
+  manager?: string
+  /** Set if the fault requires lab machines. */
+  labOnly?: true
+  /**
+   * Why users would notice the fault even in a sound cluster, or why it may need a repair by hand. On hosts, it then runs only on request.
+   * Undefined = it is harmless in this cluster.
+   */
+  namedOnHosts?: string | ((cluster: Cluster) => string | undefined)
+  /** Programs that it needs on the machines, and that hosts may lack. */
+  tools?: readonly string[]
+  /** The oldest Linux that can inject the fault into this cluster. Absent or undefined = any that quorate supports. */
+  leastKernel?: (cluster: Cluster) => KernelVersion | undefined
+  requires: Condition
+  /** Further conditions, which every cluster that quorate manages meets. */
+  alsoRequires?: readonly Condition[]
+}

@@ -1,0 +1,54 @@
+import { timingOf } from '../../../config/timing.js'
+import { joinParameters } from '../../../etcd/join.js'
+import { guestScript } from '../../../machine/guest-script.js'
+import { etcdMachines } from '../../../model/cluster.js'
+import type { FileSpec } from '../../../model/managed-file.js'
+import { guestFile } from '../../../package.js'
+import { apiServerUrl } from '../../../render/endpoint.js'
+import { etcdClientUrl, etcdPeerUrl } from '../../../render/etcd.js'
+import type { FaultContext, Mechanism } from '../fault.js'
+import { faultDir } from './names.js'
+
+/** Functions for the fault scripts, which source them from their own folder. */
+const shared = ['functions.sh', 'program.sh', 'etcd-disk.sh', 'loop-devices.sh', 'cgroups.sh']
+
+const etcdParameters = ({ cluster, machine }: FaultContext): Record<string, string> => ({
+  member: machine.name,
+  PEER: etcdPeerUrl(machine),
+  OTHERS:
+    etcdMachines(cluster)
+      .filter((one) => one.name !== machine.name)
+      .map(etcdClientUrl)
+      .join(',') || 'none',
+  server_ready: `${apiServerUrl(machine)}/readyz`,
+})
+
+const scriptFiles = (mechanism: Mechanism, context: FaultContext): Record<string, string> => {
+  if (mechanism.kind !== 'script') return {}
+  const { cluster, machine } = context
+  return {
+    'fault.sh': guestScript(`faults/${mechanism.script}.sh`, mechanism.parameters(context)),
+    'etcd.sh': guestScript('faults/etcd.sh', etcdParameters(context)),
+    'join.sh': guestScript('etcd/join.sh', joinParameters(cluster, machine, timingOf(cluster))),
+    ...Object.fromEntries(shared.map((name) => [name, guestFile(`faults/${name}`)])),
+  }
+}
+
+/** All files on a machine while a fault is open. */
+export interface FaultFiles {
+  files: FileSpec[]
+  /** Whether the fault has a `prepare` action. */
+  prepares: boolean
+}
+
+export const faultFiles = (title: string, mechanism: Mechanism, context: FaultContext): FaultFiles => {
+  const texts: Record<string, string> = {
+    title: `${title}\n`,
+    'end.sh': guestFile('faults/undo/end.sh'),
+    ...scriptFiles(mechanism, context),
+  }
+  return {
+    files: Object.entries(texts).map(([name, content]) => ({ path: `${faultDir(context.id)}/${name}`, content, mode: 0o600 })),
+    prepares: /^prepare\(\)/m.test(texts['fault.sh'] ?? ''),
+  }
+}

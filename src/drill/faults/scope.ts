@@ -1,0 +1,55 @@
+import type { Lab } from '../../lab/lab.js'
+import type { Fleet } from '../../machine/fleet.js'
+import { type Cluster, nodes } from '../../model/cluster.js'
+import { problemError } from '../../model/problem.js'
+
+/** A cluster and the access to its machines. */
+export interface ClusterAccess {
+  cluster: Cluster
+  fleet: Fleet
+  /** Absent = existing hosts. */
+  lab?: Lab | undefined
+}
+
+/** The machines that a drill may affect. `cluster` contains all of them. */
+export interface DrillScope extends ClusterAccess {
+  /** Present if the machines belong to two clusters: each cluster as in its own file. */
+  clusters?: readonly ClusterAccess[]
+}
+
+/**
+ * Returns the scope of a drill. For a hosted control plane, it includes the nodes of the host cluster as machines without a role: faults
+ * can affect them, and they are failure domains, but only the hosted components on them are observed. Throws ambiguous-machine-name if two
+ * machines have the same name.
+ */
+export const scopeOf = (own: ClusterAccess, host?: ClusterAccess): DrillScope => {
+  if (!host) return own
+  const { cluster, fleet } = own
+  const names = new Set(cluster.machines.map((m) => m.name))
+  const hostNodes = nodes(host.cluster)
+  const twin = hostNodes.find((m) => names.has(m.name))
+  if (twin) throw problemError('ambiguous-machine-name', { cluster: cluster.name, host: host.cluster.name, machine: twin.name })
+  const lab = host.lab && own.lab
+  return {
+    cluster: { ...cluster, machines: [...cluster.machines, ...hostNodes.map((m) => ({ ...m, roles: [] }))] },
+    fleet: {
+      isLab: fleet.isLab && host.fleet.isLab,
+      machine: (name) => (names.has(name) ? fleet : host.fleet).machine(name),
+      dial: (address, port, options) => fleet.dial(address, port, options),
+      close: async () => {
+        await Promise.all([fleet.close(), host.fleet.close()])
+      },
+    },
+    ...(lab ? { lab } : {}),
+    clusters: [own, host],
+  }
+}
+
+/** The clusters that own the machines of a scope. */
+export const clustersOf = (scope: DrillScope): readonly ClusterAccess[] => scope.clusters ?? [scope]
+
+/** The cluster that owns a machine. */
+export const clusterOf = (scope: DrillScope, machine: string): ClusterAccess =>
+  clustersOf(scope).find((one) => one.cluster.machines.some((m) => m.name === machine)) ?? scope
+
+export const labsOf = (scope: DrillScope): Lab[] => clustersOf(scope).flatMap(({ lab }) => (lab ? [lab] : []))

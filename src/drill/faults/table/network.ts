@@ -1,0 +1,246 @@
+import { type Cluster, type MachineSpec, nodes, type Role, topologyOf, withRole } from '../../../model/cluster.js'
+import { managed } from '../../../model/condition.js'
+import { apiEndpoints } from '../../../render/endpoint.js'
+import type { VirtualIpManager } from '../../../virtual-ip/manager.js'
+import { managers } from '../../../virtual-ip/managers.js'
+import { ofManager } from '../by-manager.js'
+import {
+  dnsNameOf,
+  withAnnouncements,
+  withEtcdMajority,
+  withName,
+  withOtherThanBalancers,
+  withServers,
+  withTwoBalancers,
+  withVirtualIp,
+  withWorkers,
+} from '../conditions.js'
+import type { FaultSpec } from '../fault.js'
+import { nodesNotReady, nodesOutlastMs } from '../on-hosts.js'
+import { nothing, wholeMachines } from '../what-is-lost.js'
+import { packetFault as fault } from './packet-fault.js'
+
+const everything = { incoming: ['all'], outgoing: ['all'] }
+
+/** Packets to all API servers, or to the one on this machine. */
+const toServers = (cluster: Cluster, on?: MachineSpec): string[] =>
+  apiEndpoints(cluster).flatMap(({ name, address, port }) => (on && name !== on.name ? [] : [`ip daddr ${address} tcp dport ${port}`]))
+
+/** For faults that affect all packets of a machine with this role, including those of its pods. */
+const unlessPods =
+  (role: Role) =>
+  (cluster: Cluster): string | undefined => {
+    const machines = cluster.hosted && role === 'control-plane' ? nodes(cluster.hosted.host) : withRole(cluster, role)
+    return machines.some(({ roles }) => roles.includes('worker')) ? 'it also cuts off the pods of applications on that machine' : undefined
+  }
+
+const holder = { victim: 'virtual IP holder' as const, requires: withVirtualIp, namedOnHosts: unlessPods('balancer') }
+const leader = { victim: 'etcd leader' as const, requires: withEtcdMajority, namedOnHosts: unlessPods('etcd') }
+
+const victimsOfCut = {
+  'the holder and the others': 'virtual IP holder',
+  'the holder and one other': 'virtual IP holder and another balancer',
+  all: 'every balancer',
+} as const
+
+const trafficFaultsOf = (manager: VirtualIpManager): FaultSpec[] =>
+  manager.faults.traffic.map((cut) => {
+    const { id, title, description, predicted, between, packets } = cut
+    return fault({
+      id,
+      title,
+      description,
+      predicted,
+      victim: victimsOfCut[between],
+      drop: ({ machine, victims }) => {
+        if (between !== 'the holder and one other') return { incoming: [packets], outgoing: [packets] }
+        // Each of the two drops what the other sends.
+        return { incoming: victims.filter(({ name }) => name !== machine.name).map(({ address }) => `ip saddr ${address} ${packets}`) }
+      },
+      lost: nothing,
+      ...ofManager(manager, cut),
+      alsoRequires: [withTwoBalancers],
+    })
+  })
+
+/** Packet loss, created by nftables on the affected machine. SSH is never blocked, so that the fault can be reverted. */
+export const networkFaults: readonly FaultSpec[] = [
+  fault({
+    id: 'holder-isolated',
+    title: 'Virtual IP holder cut off',
+    description: 'In both directions. To it, all other machines seem to be down.',
+    drop: () => everything,
+    lost: wholeMachines,
+    predicted: 'holder-lost',
+    expects: { splitIsTheFault: true },
+    ...holder,
+  }),
+  fault({
+    id: 'control-plane-isolated',
+    title: 'Control plane with the etcd leader cut off',
+    description: 'In both directions. The leader in the minority must step down, and the majority must continue.',
+    drop: () => everything,
+    lost: wholeMachines,
+    predicted: 'control-plane-lost',
+    ...leader,
+  }),
+  fault({
+    id: 'control-plane-deaf',
+    title: 'Control plane with the etcd leader receives no packets',
+    description: 'Incoming packets are lost. Its heartbeats are sent, but the responses do not arrive.',
+    drop: () => ({ incoming: ['all'] }),
+    lost: nothing,
+    predicted: 'control-plane-lost',
+    ...leader,
+  }),
+  fault({
+    id: 'control-plane-mute',
+    title: 'Control plane with the etcd leader sends no packets',
+    description: 'Outgoing packets are lost. It still receives packets from all machines.',
+    drop: () => ({ outgoing: ['all'] }),
+    lost: nothing,
+    predicted: 'control-plane-lost',
+    ...leader,
+  }),
+  fault({
+    id: 'holder-mute',
+    title: 'Virtual IP holder sends no packets',
+    description: 'Outgoing packets are lost, including those to the other balancers.',
+    drop: () => ({ outgoing: ['all'] }),
+    lost: nothing,
+    predicted: 'holder-lost',
+    expects: { splitIsTheFault: true },
+    ...holder,
+  }),
+  fault({
+    id: 'holder-deaf',
+    title: 'Virtual IP holder receives no packets',
+    description: 'Incoming packets are lost. The other balancers still hear it.',
+    drop: () => ({ incoming: ['all'] }),
+    lost: nothing,
+    predicted: 'holder-deaf',
+    ...holder,
+  }),
+  fault({
+    id: 'holder-without-servers',
+    title: 'Virtual IP holder reaches no API server',
+    description: 'Only the port of the API servers. The other balancers still hear it, and reach all servers.',
+    drop: ({ cluster, machine }) => ({ outgoing: toServers(cluster), loopback: toServers(cluster, machine) }),
+    lost: nothing,
+    predicted: 'holder-cut-off',
+    ...holder,
+    namedOnHosts: (cluster) => (withRole(cluster, 'balancer').some((one) => nodes(cluster).includes(one)) ? nodesNotReady : undefined),
+  }),
+  fault({
+    id: 'apiservers-cut',
+    title: 'No API server accepts connections',
+    description: 'No balancer does better than the holder, so the virtual IP must neither move nor vanish.',
+    victim: 'every control plane',
+    drop: ({ cluster, machine }) => ({ incoming: toServers(cluster, machine), loopback: toServers(cluster, machine) }),
+    lost: nothing,
+    predicted: 'servers-cut',
+    expects: { apiLost: true, holderStays: true, headline: 'pod to Service to pod' },
+    namedOnHosts: 'the API is not available meanwhile',
+    requires: withTwoBalancers,
+    alsoRequires: [withWorkers, managed("it needs quorate's test pods")],
+  }),
+  fault({
+    id: 'etcd-pair-cut',
+    title: 'etcd leader and one follower cut from each other',
+    description: 'The third member reaches both. Without pre-vote, this causes repeated elections.',
+    victim: 'etcd leader and a follower',
+    drop: ({ machine, victims }) => {
+      const other = victims.find((m) => m.name !== machine.name)?.address ?? machine.address
+      return { incoming: [`ip saddr ${other}`], outgoing: [`ip daddr ${other}`] }
+    },
+    lost: nothing,
+    predicted: 'etcd-leader-stuck',
+    requires: withEtcdMajority,
+  }),
+  ...managers.flatMap(trafficFaultsOf),
+  fault({
+    id: 'apiserver-etcd-cut',
+    title: 'API server cut off from its etcd member',
+    description: 'Only port 2379. The API server accepts connections, but can neither read nor write.',
+    victim: 'API server with an etcd of its own',
+    drop: ({ cluster, victims, machine }) => {
+      if (topologyOf(cluster) === 'stacked') return { loopback: ['tcp dport 2379'] }
+      const member = withRole(cluster, 'etcd').find((m) => m.name !== machine.name && !victims.includes(m))
+      return { outgoing: [`ip daddr ${member?.address ?? machine.address} tcp dport 2379`] }
+    },
+    lost: nothing,
+    predicted: 'api-server-without-store',
+    requires: withServers,
+  }),
+  fault({
+    id: 'workers-cut',
+    // The cut, and the time until TCP repeats what was lost.
+    namedOnHosts: (cluster) => (nodesOutlastMs(cluster) < 20_000 ? nodesNotReady : undefined),
+    title: 'Workers cut off from the endpoint',
+    description: 'Their nodes cannot report their state. Their pods must keep running and must not be evicted immediately.',
+    victim: 'every worker',
+    drop: ({ cluster }) => {
+      // With node-local balancers, the endpoint is every API server.
+      const servers = cluster.balancer === 'node-local' ? apiEndpoints(cluster) : [cluster.endpoint]
+      return { outgoing: servers.map(({ address, port }) => `ip daddr ${address} tcp dport ${port}`) }
+    },
+    lost: nothing,
+    predicted: 'nothing',
+    // With node-local balancers, new connections reach the proxy on the same node, which is cut off from the API servers.
+    expects: { headline: 'writes', also: { 'pod to Service to pod': 'nothing', DNS: 'nothing' } },
+    requires: withWorkers,
+  }),
+  {
+    ...fault({
+      id: 'rogue-virtual-ip',
+      title: 'An unknown machine takes the virtual IP',
+      description:
+        'A machine without the role balancer adds the address and announces it. The holder must get the traffic back, and the check must detect it.',
+      victim: 'machine without the role balancer',
+      drop: () => ({}),
+      lost: nothing,
+      predicted: 'address-claimed',
+      expects: { also: { 'API server directly': 'nothing' }, splitIsTheFault: true, claimSeen: 'virtual-ip/one-holder' },
+      requires: withOtherThanBalancers,
+    }),
+    mechanism: {
+      kind: 'script',
+      script: 'take-virtual-ip',
+      parameters: ({ machine, cluster }) => ({ address: machine.address, virtual_ip: cluster.endpoint.address }),
+    },
+    alsoRequires: [withAnnouncements],
+    tools: ['arping'],
+    inForceWhen: 'the machine has the address, and the check for a single holder fails',
+    goneWhen: 'the machine does not have the address',
+  },
+  fault({
+    id: 'dns-lost',
+    title: 'No machine reaches a name server',
+    description:
+      'Port 53 outside the pod and Service subnets. The cluster uses addresses, so the API, pods and the names of Services must keep working.',
+    victim: 'every machine',
+    drop: ({ cluster, id }) => {
+      // The drill of a hosted control plane includes the machines of its host cluster.
+      const inside = [cluster, cluster.hosted?.host].flatMap((one) => (one ? [one.network.podSubnet, one.network.serviceSubnet] : []))
+      const outside = inside.map((subnet) => `ip daddr != ${subnet}`).join(' ')
+      // No cache and no hosts file has this name.
+      return { outgoing: ['udp', 'tcp'].map((protocol) => `${outside} ${protocol} dport 53`), lookup: `${id}.${dnsNameOf(cluster)}.` }
+    },
+    lost: nothing,
+    predicted: 'nothing',
+    expects: { also: { 'pod to Service to pod': 'nothing', DNS: 'nothing' } },
+    namedOnHosts: 'applications cannot resolve names outside the cluster meanwhile',
+    requires: withName,
+  }),
+  fault({
+    id: 'large-packets-lost',
+    namedOnHosts: unlessPods('control-plane'),
+    title: 'Packets above 1400 bytes lost at a control plane',
+    description: 'A wrong MTU on the path: handshakes succeed, but large responses never arrive.',
+    victim: 'another API server',
+    drop: () => ({ incoming: ['ip length > 1400'], outgoing: ['ip length > 1400'] }),
+    lost: nothing,
+    predicted: 'control-plane-lost',
+    requires: withServers,
+  }),
+]

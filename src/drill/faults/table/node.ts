@@ -1,0 +1,106 @@
+import { compareVersions } from '../../../config/version-change.js'
+import type { Cluster } from '../../../model/cluster.js'
+import type { Condition } from '../../../model/condition.js'
+import { hasCoredns, hasKubeProxy } from '../../../model/node.js'
+import { withWorkers } from '../conditions.js'
+import type { FaultSpec } from '../fault.js'
+import { programs } from '../program.js'
+import { component } from '../what-is-lost.js'
+import { programFault } from './program-fault.js'
+
+const withCoredns: Condition = { holds: hasCoredns, otherwise: 'CoreDNS is not enabled' }
+
+const withKubeProxy: Condition = {
+  holds: (cluster) => withWorkers.holds(cluster) && hasKubeProxy(cluster),
+  otherwise: 'the cluster has no workers, or kube-proxy is not enabled',
+}
+
+const ownUnit = ({ observed, machines }: Cluster): string | undefined =>
+  observed || machines.some(({ keep }) => keep) ? 'with some systemd units, all containers of the node end with containerd' : undefined
+
+/** Before 1.35, a kubelet that starts marks running containers as not ready. The owner's kubelets can be older than the cluster. */
+const forgetsReadiness = ({ observed, machines, kubernetesVersion }: Cluster): string | undefined =>
+  observed || machines.some(({ keep }) => keep) || compareVersions(kubernetesVersion, 'v1.35.0') < 0
+    ? 'pods can leave their Services until their next readiness probe'
+    : undefined
+
+/** Programs of nodes, and DNS. */
+export const nodeFaults: readonly FaultSpec[] = [
+  programFault({
+    id: 'kubelet-stop',
+    namedOnHosts: forgetsReadiness,
+    title: 'kubelet of a worker stopped',
+    description: 'Its node becomes NotReady, but its pods keep serving.',
+    victim: 'worker',
+    program: programs.kubelet,
+    script: 'stop-unit',
+    lost: component('kubelet'),
+    predicted: 'nothing',
+    expects: { also: { 'pod to Service to pod': 'nothing', DNS: 'nothing' } },
+    requires: withWorkers,
+  }),
+  programFault({
+    id: 'containerd-kill',
+    namedOnHosts: ownUnit,
+    title: 'containerd of a worker killed',
+    description: 'Containers keep running, because their shims do.',
+    victim: 'worker',
+    program: programs.containerd,
+    script: 'kill-process',
+    lost: component('containerd'),
+    predicted: 'nothing',
+    expects: { also: { 'pod to Service to pod': 'nothing', DNS: 'nothing' } },
+    requires: withWorkers,
+  }),
+  programFault({
+    id: 'containerd-stop',
+    namedOnHosts: ownUnit,
+    title: 'containerd of a worker stopped',
+    description: 'No container can start on that node. Running containers continue.',
+    victim: 'worker',
+    program: programs.containerd,
+    script: 'stop-unit',
+    lost: component('containerd'),
+    predicted: 'nothing',
+    expects: { also: { 'pod to Service to pod': 'nothing', DNS: 'nothing' } },
+    requires: withWorkers,
+  }),
+  programFault({
+    id: 'kube-proxy-kill',
+    title: 'kube-proxy of a worker killed',
+    description: 'The rules for Services stay in the kernel, and the new process has to take them over.',
+    victim: 'worker',
+    program: programs.kubeProxy,
+    script: 'kill-process',
+    lost: component('kube-proxy'),
+    predicted: 'nothing',
+    expects: { also: { 'pod to Service to pod': 'nothing', DNS: 'nothing' } },
+    requires: withKubeProxy,
+  }),
+  programFault({
+    id: 'coredns-one-kill',
+    title: 'One CoreDNS pod killed',
+    description: 'The other pods respond. Resolvers repeat lost queries.',
+    victim: 'one machine with CoreDNS',
+    program: programs.coreDns,
+    script: 'kill-process',
+    lost: component('CoreDNS'),
+    predicted: 'nothing',
+    expects: { also: { DNS: 'dns-pod-lost' } },
+    requires: withCoredns,
+  }),
+  programFault({
+    id: 'coredns-all-kill',
+    title: 'All CoreDNS pods killed',
+    description: 'Names do not resolve until the kubelet has restarted the pods. Connections by address continue.',
+    victim: 'every machine with CoreDNS',
+    program: programs.coreDns,
+    script: 'kill-process',
+    lost: () => [],
+    predicted: 'nothing',
+    expects: { also: { 'pod to Service to pod': 'nothing' } },
+    requires: withCoredns,
+    namedOnHosts: 'applications cannot resolve any name meanwhile',
+    holdMs: 12_000,
+  }),
+]

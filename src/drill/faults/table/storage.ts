@@ -1,0 +1,93 @@
+import { etcdConfigPath } from '../../../render/etcd.js'
+import { withEtcdMajority, withEtcdTools } from '../conditions.js'
+import type { FaultContext, FaultSpec, ScriptParameters } from '../fault.js'
+import { component, nothing } from '../what-is-lost.js'
+
+/** The store can grow by this much before it reaches its quota. */
+const roomBytes = 2 * 1024 * 1024
+
+/** By default, kubelet removes pods from a host when less than 15 % of the disk with its images is free. In a lab, it does not. */
+const diskParameters = ({ machine }: FaultContext): ScriptParameters => ({ keep_free_percent: machine.ssh ? 16 : 1 })
+
+const common = {
+  category: 'storage',
+  settleMs: 2000,
+  holdMs: 10_000,
+  expects: { redundancyMs: 180_000 },
+  requires: withEtcdMajority,
+  alsoRequires: [withEtcdTools],
+  namedOnHosts: 'it changes the data or the disk of an etcd member, and a failed revert needs a repair by hand',
+} as const
+
+/**
+ * Faults of the disks of etcd members. For a full or hanging disk, the member gets its own loop device, so that other programs are not
+ * affected.
+ */
+export const storageFaults: readonly FaultSpec[] = [
+  {
+    ...common,
+    id: 'etcd-disk-full',
+    title: 'Disk of the etcd leader full',
+    description: 'Its file system is full. A member that cannot write must not block the others.',
+    victim: 'etcd leader',
+    mechanism: { kind: 'script', script: 'fill-etcd-disk', parameters: diskParameters },
+    inForceWhen: 'a write of 4 KiB to its file system is refused',
+    goneWhen: 'it serves and votes, from its own disk again',
+    lost: nothing,
+    predicted: 'etcd-leader-stuck',
+  },
+  {
+    ...common,
+    id: 'etcd-disk-hang',
+    title: 'Disk of the etcd leader hangs',
+    description: 'Writes never finish, but the network still works, so the member seems to be alive.',
+    victim: 'etcd leader',
+    mechanism: { kind: 'script', script: 'hang-etcd-disk', parameters: diskParameters },
+    inForceWhen: 'a write to its file system does not return',
+    goneWhen: 'it serves and votes, from its own disk again',
+    lost: nothing,
+    predicted: 'etcd-leader-stuck',
+  },
+  {
+    ...common,
+    id: 'etcd-quota',
+    title: 'etcd at its space quota',
+    description: 'One database reaches its quota, and etcd rejects all writes until space is freed. Reads must continue.',
+    victim: 'etcd follower',
+    mechanism: {
+      kind: 'script',
+      script: 'exceed-etcd-quota',
+      parameters: ({ id }) => ({ id, config: etcdConfigPath, room_bytes: roomBytes }),
+    },
+    inForceWhen: 'the alarm NOSPACE is active, and a write was rejected because of it',
+    goneWhen: 'the alarm is cleared, and the member serves and votes',
+    lost: nothing,
+    predicted: 'nothing',
+    expects: { ...common.expects, claimSeen: 'etcd/no-alarm' },
+    holdMs: 4000,
+  },
+  {
+    ...common,
+    id: 'etcd-wiped',
+    title: 'Data of an etcd member wiped',
+    description: 'The member must not start with an empty database. It is removed, and joins again as a learner.',
+    victim: 'etcd follower',
+    mechanism: { kind: 'script', script: 'wipe-etcd-data', parameters: () => ({}) },
+    inForceWhen: 'its data directory was emptied and it does not serve',
+    goneWhen: 'it serves and votes again',
+    lost: component('etcd member'),
+    predicted: 'etcd-follower-lost',
+  },
+  {
+    ...common,
+    id: 'etcd-bit-flip',
+    title: 'One bit flipped in the store of an etcd member',
+    description: 'Database pages have no checksums. The comparison with other members must detect it before the member serves.',
+    victim: 'etcd follower',
+    mechanism: { kind: 'script', script: 'flip-etcd-bit', parameters: () => ({}) },
+    inForceWhen: 'the byte differs in its database, and it does not serve',
+    goneWhen: 'it serves and votes again, with a copy of the data',
+    lost: component('etcd member'),
+    predicted: 'etcd-follower-lost',
+  },
+]

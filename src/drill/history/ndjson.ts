@@ -1,0 +1,134 @@
+import { type FileHandle, open, readFile } from 'node:fs/promises'
+import { reasonOf } from '../../base/reason.js'
+import { discardError } from '../../base/trace.js'
+import { problemError } from '../../model/problem.js'
+
+/** Number of bytes that are collected before a write. */
+const chunkBytes = 64 * 1024
+/** Maximum time before a record is written. */
+const flushMs = 200
+
+/**
+ * Appends records to a file, one JSON value per line. `write` does not block, so that recording does not affect the measurement: complete
+ * lines are written together every 200 ms or 64 KiB. `close` writes the rest, syncs the disk, and throws record-not-written if any write
+ * failed. When the file is opened again, an incomplete last line is removed.
+ */
+export class NdjsonWriter {
+  private waiting: string[] = []
+  private waitingBytes = 0
+  private timer: NodeJS.Timeout | undefined
+  private work: Promise<void> = Promise.resolve()
+  private failure: unknown
+  private closed = false
+
+  private constructor(
+    private readonly path: string,
+    private readonly handle: FileHandle,
+  ) {}
+
+  static async open(path: string): Promise<NdjsonWriter> {
+    try {
+      const handle = await open(path, 'a+', 0o600)
+      await cutTornLine(handle)
+      return new NdjsonWriter(path, handle)
+    } catch (error) {
+      throw problemError('record-not-written', { file: path, reason: reasonOf(error) }, { cause: error })
+    }
+  }
+
+  write(record: unknown): void {
+    if (this.closed) throw problemError('record-not-written', { file: this.path, reason: 'it was closed already' })
+    const line = `${JSON.stringify(record)}\n`
+    this.waiting.push(line)
+    this.waitingBytes += line.length
+    if (this.waitingBytes >= chunkBytes) this.flush()
+    else this.timer ??= setTimeout(() => this.flush(), flushMs).unref()
+  }
+
+  private flush(): void {
+    clearTimeout(this.timer)
+    this.timer = undefined
+    if (this.waiting.length === 0) return
+    const text = this.waiting.join('')
+    this.waiting = []
+    this.waitingBytes = 0
+    this.work = this.work.then(async () => {
+      if (this.failure !== undefined) return
+      try {
+        await this.handle.appendFile(text)
+      } catch (error) {
+        this.failure = error
+      }
+    })
+  }
+
+  async close(): Promise<void> {
+    if (this.closed) return
+    this.closed = true
+    this.flush()
+    await this.work
+    try {
+      if (this.failure === undefined) await this.handle.sync()
+    } catch (error) {
+      this.failure = error
+    } finally {
+      await this.handle.close()
+    }
+    if (this.failure !== undefined)
+      throw problemError('record-not-written', { file: this.path, reason: reasonOf(this.failure) }, { cause: this.failure })
+  }
+}
+
+const newline = 10
+
+/** Truncates the file after its last complete line. */
+const cutTornLine = async (handle: FileHandle): Promise<void> => {
+  const { size } = await handle.stat()
+  const part = Buffer.alloc(chunkBytes)
+  for (let end = size; end > 0; ) {
+    const from = Math.max(0, end - chunkBytes)
+    const { bytesRead } = await handle.read(part, 0, end - from, from)
+    const last = part.subarray(0, bytesRead).lastIndexOf(newline)
+    if (last >= 0) {
+      if (from + last + 1 < size) await handle.truncate(from + last + 1)
+      return
+    }
+    end = from
+  }
+  if (size > 0) await handle.truncate(0)
+}
+
+export interface NdjsonContent<T> {
+  records: T[]
+  /** The incomplete last line, which is not in the result: the writer was killed. */
+  torn?: string
+}
+
+/**
+ * Reads a file of NdjsonWriter. An incomplete last line is omitted and returned in `torn`; other invalid JSON throws record-damaged. A file
+ * that does not exist contains no records.
+ */
+export const readNdjson = async <T>(path: string): Promise<NdjsonContent<T>> => {
+  let text: string
+  try {
+    text = await readFile(path, 'utf8')
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') {
+      discardError(error)
+      return { records: [] }
+    }
+    throw problemError('no-recorded-run', { directory: path, reason: reasonOf(error) }, { cause: error })
+  }
+  const lines = text.split('\n')
+  // A complete file ends with a newline, so the text after the last one is empty or incomplete. Even if it parses, it may be half a number.
+  const rest = lines.pop() ?? ''
+  const records = lines.map((line, index) => {
+    try {
+      return JSON.parse(line) as T
+    } catch (error) {
+      throw problemError('record-damaged', { file: path, line: index + 1, reason: reasonOf(error) }, { cause: error })
+    }
+  })
+  if (rest === '') return { records }
+  return { records, torn: `${path}: the last line is incomplete (${Buffer.byteLength(rest)} bytes) and was left out` }
+}

@@ -1,0 +1,141 @@
+import { mkdir, readdir, readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { replaceFile } from '../../base/atomic-file.js'
+import { reasonOf } from '../../base/reason.js'
+import { discardError, fallBackTo } from '../../base/trace.js'
+import { problemError } from '../../model/problem.js'
+import { NdjsonWriter, readNdjson } from './ndjson.js'
+import type { FinalState, History, MemberHash, Operation, WatchEvent } from './types.js'
+
+/**
+ * A recorded run:
+ *   run.json                         who, what, when
+ *   faults/001-etcd-leader-kill/     one directory a fault, in order
+ *     operations.ndjson  watch.ndjson  final-apiserver-cp-1.json ...  hashes.json  timeline.json
+ */
+export interface RunHead {
+  v: 1
+  /** Version of quorate that made the record. */
+  quorate: string
+  cluster: string
+  /** RFC 3339. */
+  startedAt: string
+  /** Further data of the recorder. */
+  [more: string]: unknown
+}
+
+export interface RecordedFault {
+  /** From 1. */
+  n: number
+  id: string
+  directory: string
+}
+
+/** Writes a JSON file atomically, even if the power fails. */
+const writeWhole = async (path: string, value: unknown): Promise<void> => {
+  try {
+    await replaceFile(path, `${JSON.stringify(value, null, 2)}\n`)
+  } catch (error) {
+    throw problemError('record-not-written', { file: path, reason: reasonOf(error) }, { cause: error })
+  }
+}
+
+const readWhole = async <T>(path: string): Promise<T | undefined> => {
+  let text: string
+  try {
+    text = await readFile(path, 'utf8')
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return discardError(error)
+    throw problemError('no-recorded-run', { directory: path, reason: reasonOf(error) }, { cause: error })
+  }
+  try {
+    return JSON.parse(text) as T
+  } catch (error) {
+    throw problemError('record-damaged', { file: path, line: 1, reason: reasonOf(error) }, { cause: error })
+  }
+}
+
+const plain = (name: string): string => name.replace(/[^A-Za-z0-9.-]+/g, '-').replace(/^[.-]+|-+$/g, '') || 'x'
+
+/** Creates a run directory (mode 0700) with its run.json. Throws record-not-written. */
+export const createRun = async (directory: string, head: RunHead): Promise<void> => {
+  try {
+    await mkdir(join(directory, 'faults'), { recursive: true, mode: 0o700 })
+  } catch (error) {
+    throw problemError('record-not-written', { file: directory, reason: reasonOf(error) }, { cause: error })
+  }
+  await writeWhole(join(directory, 'run.json'), head)
+}
+
+/** Records one fault. When `close` returns, everything is on disk. */
+export interface FaultRecorder {
+  directory: string
+  operation: (operation: Operation) => void
+  watchEvent: (event: WatchEvent) => void
+  final: (state: FinalState) => Promise<void>
+  hashes: (hashes: MemberHash[]) => Promise<void>
+  timeline: (timeline: unknown) => Promise<void>
+  close: () => Promise<void>
+}
+
+/** Opens the directory of fault number `n`, starting with 1. Throws record-not-written. */
+export const recordFault = async (run: string, n: number, id: string): Promise<FaultRecorder> => {
+  const directory = join(run, 'faults', `${String(n).padStart(3, '0')}-${plain(id)}`)
+  try {
+    await mkdir(directory, { recursive: true, mode: 0o700 })
+  } catch (error) {
+    throw problemError('record-not-written', { file: directory, reason: reasonOf(error) }, { cause: error })
+  }
+  const operations = await NdjsonWriter.open(join(directory, 'operations.ndjson'))
+  const watch = await NdjsonWriter.open(join(directory, 'watch.ndjson'))
+  return {
+    directory,
+    operation: (one) => operations.write(one),
+    watchEvent: (one) => watch.write(one),
+    final: (state) => writeWhole(join(directory, `final-${plain(state.source)}.json`), state),
+    hashes: (hashes) => writeWhole(join(directory, 'hashes.json'), hashes),
+    timeline: (timeline) => writeWhole(join(directory, 'timeline.json'), timeline),
+    close: async () => {
+      const ends = await Promise.allSettled([operations.close(), watch.close()])
+      for (const end of ends) if (end.status === 'rejected') throw end.reason
+    },
+  }
+}
+
+/**
+ * Reads the head of a run and lists its faults in order. Throws no-recorded-run if there is no run, record-version-unsupported for another
+ * version of the format.
+ */
+export const readRun = async (directory: string): Promise<{ head: RunHead; faults: RecordedFault[] }> => {
+  const file = join(directory, 'run.json')
+  const head = await readWhole<RunHead>(file)
+  if (head === undefined) throw problemError('no-recorded-run', { directory, reason: 'there is no run.json' })
+  if (head.v !== 1) throw problemError('record-version-unsupported', { file, found: String(head.v), known: 1 })
+  const names = await readdir(join(directory, 'faults')).catch(fallBackTo([]))
+  const faults = names
+    .map((name) => /^(\d{3,})-(.+)$/.exec(name))
+    .filter((match) => match !== null)
+    .map((match) => ({ n: Number(match[1]), id: match[2] ?? '', directory: join(directory, 'faults', match[0]) }))
+  return { head, faults: faults.sort((a, b) => a.n - b.n) }
+}
+
+/**
+ * Reads the records of one fault. `notes` lists what is incomplete: a truncated last line, no final state. Throws no-recorded-run or
+ * record-damaged.
+ */
+export const readHistory = async (directory: string): Promise<{ history: History; notes: string[] }> => {
+  const names = await readdir(directory).catch((error: Error) => {
+    throw problemError('no-recorded-run', { directory, reason: error.message }, { cause: error })
+  })
+  const operations = await readNdjson<Operation>(join(directory, 'operations.ndjson'))
+  const watch = await readNdjson<WatchEvent>(join(directory, 'watch.ndjson'))
+  const notes = [operations.torn, watch.torn].filter((note) => note !== undefined)
+  const finals: FinalState[] = []
+  for (const name of names.filter((one) => /^final-.+\.json$/.test(one)).sort()) {
+    const state = await readWhole<FinalState>(join(directory, name))
+    if (state) finals.push(state)
+  }
+  if (finals.length === 0) notes.push(`${directory}: no final state was recorded`)
+  const hashes = (await readWhole<MemberHash[]>(join(directory, 'hashes.json'))) ?? []
+  return { history: { operations: operations.records, watches: watch.records, finals, hashes }, notes }
+}

@@ -1,0 +1,134 @@
+import { type Socket, connect as tcpConnect } from 'node:net'
+import { type SecureContext, type TLSSocket, connect as tlsConnect } from 'node:tls'
+import { monotonicMs } from '../../../base/clock.js'
+import { fallBackTo } from '../../../base/trace.js'
+import type { Path } from './path.js'
+import type { ServerAddress } from './protocol.js'
+
+/** The stage that a request reached. Before `send`, the server cannot have received any of it. */
+export type Stage = 'name' | 'connect' | 'TLS' | 'send' | 'answer' | 'body'
+
+/** A request without a complete response. */
+export class Failure extends Error {
+  constructor(
+    readonly stage: Stage,
+    readonly reason: string,
+  ) {
+    super(`${stage} ${reason}`)
+  }
+
+  /** The reason in the format of reports: `connect timeout`. */
+  get why(): string {
+    return this.message
+  }
+
+  /** Certainly without effect. */
+  get definite(): boolean {
+    return this.stage === 'name' || this.stage === 'connect' || this.stage === 'TLS'
+  }
+}
+
+const words: Record<string, string> = {
+  ECONNREFUSED: 'refused',
+  ECONNRESET: 'reset',
+  EPIPE: 'reset',
+  EHOSTUNREACH: 'no route',
+  ENETUNREACH: 'no route',
+  ETIMEDOUT: 'timeout',
+  EADDRNOTAVAIL: 'no local port',
+}
+
+export const causeOf = (error: unknown): string => {
+  const { code, message } = error as NodeJS.ErrnoException
+  // Node uses one code for all of these errors. Only the text contains the reason from the server.
+  const reset = /NGHTTP2_([A-Z_]+)/.exec(message ?? '')?.[1]
+  if (reset) return reset.toLowerCase().replaceAll('_', ' ')
+  if (code?.startsWith('HPE_')) return 'no HTTP/1.1'
+  return (code && words[code]) ?? code ?? message ?? String(error)
+}
+
+type Protocol = 'http/1.1' | 'h2'
+interface Limits {
+  connectMs: number
+  untilMs: number
+}
+
+export interface Server {
+  addresses: readonly ServerAddress[]
+  context: SecureContext
+  serverName: string
+  path?: Path
+}
+
+/** Opens a TCP connection with its own deadline. Without it, the kernel's SYN retries would make an outage of 3 s look like 7 s. */
+const openTcp = (address: ServerAddress, timeoutMs: number): Promise<Socket> =>
+  new Promise((resolve, reject) => {
+    const socket = tcpConnect({ ...address, noDelay: true })
+    const fail = (cause: string, stage: Stage = 'connect'): void => {
+      clearTimeout(timer)
+      // A late error of a socket without a listener must not end the process.
+      socket.on('error', fallBackTo(undefined))
+      socket.destroy()
+      reject(new Failure(stage, cause))
+    }
+    const timer = setTimeout(() => fail('timeout'), timeoutMs)
+    socket.once('error', (error: NodeJS.ErrnoException) => fail(causeOf(error), error.syscall === 'getaddrinfo' ? 'name' : 'connect'))
+    socket.once('connect', () => {
+      clearTimeout(timer)
+      socket.removeAllListeners('error')
+      resolve(socket)
+    })
+  })
+
+/** The address of a server to try next. It stays the same while it accepts connections. */
+const nextAddress = new WeakMap<Server, number>()
+
+/**
+ * TCP, then TLS, each with its own deadline. Throws Failure in stage connect or TLS; the next call then uses the next address. `protocol`
+ * is offered by ALPN.
+ */
+export const openTls = async (server: Server, protocol: Protocol, limits: Limits): Promise<TLSSocket> => {
+  const at = nextAddress.get(server) ?? 0
+  const address = server.path?.detour ?? server.addresses[at % server.addresses.length]
+  if (!address) throw new Failure('connect', 'no address')
+  try {
+    return await openAt(server, address, protocol, limits)
+  } catch (error) {
+    // If several connections fail at the same time, the address changes only once.
+    if ((nextAddress.get(server) ?? 0) === at) nextAddress.set(server, at + 1)
+    throw error
+  }
+}
+
+const openAt = async (server: Server, address: ServerAddress, protocol: Protocol, { connectMs, untilMs }: Limits): Promise<TLSSocket> => {
+  const raw = await openTcp(address, Math.max(1, Math.min(connectMs, untilMs - monotonicMs())))
+  const detour = server.path?.detour
+  if (detour && detour.port !== address.port) {
+    // The path was cut while this connection was opened.
+    raw.destroy()
+    throw new Failure('connect', 'reset')
+  }
+  return await new Promise((resolve, reject) => {
+    const socket = tlsConnect({ socket: raw, secureContext: server.context, servername: server.serverName, ALPNProtocols: [protocol] })
+    server.path?.follow(socket)
+    const fail = (cause: string): void => {
+      clearTimeout(timer)
+      for (const one of [socket, raw]) {
+        one.on('error', fallBackTo(undefined))
+        one.destroy()
+      }
+      reject(new Failure('TLS', cause))
+    }
+    const timer = setTimeout(() => fail('timeout'), Math.max(1, untilMs - monotonicMs()))
+    const onError = (error: unknown): void => fail(causeOf(error))
+    const onClose = (): void => fail('reset')
+    socket.once('error', onError)
+    socket.once('close', onClose)
+    socket.once('secureConnect', () => {
+      clearTimeout(timer)
+      socket.off('error', onError)
+      socket.off('close', onClose)
+      resolve(socket)
+    })
+  })
+}

@@ -1,0 +1,74 @@
+import { monotonicMs } from '../../../base/clock.js'
+import type { Stalls } from './stalls.js'
+
+/** Time between two requests. Infinity = no requests. */
+export interface Rhythm {
+  intervalMs: number
+}
+
+interface Entry {
+  rhythm: Rhythm
+  nextMs: number
+  fire: (dueMs: number) => void
+}
+
+/** Minimum time between two ticks: shorter than any interval, but long enough not to keep a processor busy. */
+const tickMs = 4
+
+/** Distributed over the interval, so that the classes do not all start in the same tick. */
+const firstDueMs = ({ intervalMs }: Rhythm, position: number): number => monotonicMs() + (intervalMs * ((position * 7) % 10)) / 10
+
+/**
+ * Starts each request when it is due, whether or not earlier ones have returned (open loop). After a stall, overdue requests start at once
+ * with their original due time, so the record shows the delay.
+ */
+export class Schedule {
+  readonly #entries: Entry[] = []
+  #timer: NodeJS.Timeout | undefined
+  #expectedMs = 0
+  #stopped = false
+
+  constructor(private readonly stalls: Stalls) {}
+
+  /** `rhythm` is read before each request, so its interval can change. Call `retime` after that. */
+  add(rhythm: Rhythm, fire: (dueMs: number) => void): void {
+    if (!Number.isFinite(rhythm.intervalMs)) return
+    this.#entries.push({ rhythm, nextMs: firstDueMs(rhythm, this.#entries.length), fire })
+  }
+
+  /** Keeps requests from waiting for the end of a longer interval that no longer applies. */
+  retime(): void {
+    for (const [i, entry] of this.#entries.entries()) entry.nextMs = Math.min(entry.nextMs, firstDueMs(entry.rhythm, i))
+  }
+
+  start(): void {
+    this.#expectedMs = monotonicMs()
+    this.#tick()
+  }
+
+  stop(): void {
+    this.#stopped = true
+    clearTimeout(this.#timer)
+  }
+
+  #tick(): void {
+    if (this.#stopped) return
+    const nowMs = monotonicMs()
+    this.stalls.tick(this.#expectedMs, nowMs)
+    let wakeMs = Number.POSITIVE_INFINITY
+    for (const entry of this.#entries) {
+      while (entry.nextMs <= nowMs) {
+        const dueMs = entry.nextMs
+        entry.nextMs += entry.rhythm.intervalMs
+        entry.fire(dueMs)
+      }
+      wakeMs = Math.min(wakeMs, entry.nextMs)
+    }
+    const afterMs = monotonicMs()
+    // The process can also be stopped within a tick.
+    this.stalls.tick(nowMs, afterMs)
+    this.#expectedMs = Math.max(wakeMs, nowMs + tickMs, afterMs)
+    // Node rounds down to whole milliseconds, and an early tick would start nothing.
+    this.#timer = setTimeout(() => this.#tick(), Math.max(1, Math.ceil(this.#expectedMs - afterMs)))
+  }
+}

@@ -1,0 +1,113 @@
+import { monotonicMs, pause } from '../../../base/clock.js'
+import { discardError } from '../../../base/trace.js'
+import type { KubernetesClient } from '../../../client/kubernetes.js'
+import type { KubernetesObject } from '../../../client/kubernetes-object.js'
+import type { Interval } from '../samples.js'
+
+const leasesPath = '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases'
+export const leaseNames = ['kube-controller-manager', 'kube-scheduler'] as const
+export type LeaseName = (typeof leaseNames)[number]
+
+type Lease = KubernetesObject & {
+  spec?: { holderIdentity?: string; renewTime?: string; acquireTime?: string; leaseDurationSeconds?: number; leaseTransitions?: number }
+}
+
+/** `cp-1_5d0c...` is a process on a computer with the host name cp-1. */
+const computerOf = (holder: string): string => holder.split('_')[0] ?? holder
+
+interface Held {
+  holder: string
+  fromMs: number
+  /** Last observed renewal. */
+  renewedMs: number
+  durationMs: number
+  /** End of the lease, if another holder took over or it was released. */
+  endMs?: number
+}
+
+/**
+ * The holders of one lease over time, from its observed versions. Times are those of the observation, on this computer's clock, so they are
+ * never too early.
+ */
+export class LeaseRecord {
+  readonly held: Held[] = []
+  #version = ''
+
+  /** `machineOf` returns the machine for a host name, because a pod has its own host name. */
+  constructor(private readonly machineOf: (computer: string) => string = (computer) => computer) {}
+
+  see(lease: Lease, nowMs: number): void {
+    const { holderIdentity = '', leaseDurationSeconds = 15 } = lease.spec ?? {}
+    if (lease.metadata.resourceVersion === this.#version) return
+    this.#version = lease.metadata.resourceVersion ?? ''
+    const last = this.held.at(-1)
+    if (last && last.endMs === undefined && last.holder === holderIdentity) {
+      last.renewedMs = nowMs
+      last.durationMs = leaseDurationSeconds * 1000
+      return
+    }
+    // After a lease has expired, it has no holder, even if nothing reports that.
+    if (last && last.endMs === undefined) last.endMs = Math.min(nowMs, last.renewedMs + last.durationMs)
+    if (holderIdentity !== '')
+      this.held.push({ holder: holderIdentity, fromMs: nowMs, renewedMs: nowMs, durationMs: leaseDurationSeconds * 1000 })
+  }
+
+  holder(nowMs: number): string | undefined {
+    const last = this.held.at(-1)
+    if (!last || last.endMs !== undefined || nowMs > last.renewedMs + last.durationMs) return undefined
+    return this.machineOf(computerOf(last.holder))
+  }
+
+  intervals(nowMs: number): Interval[] {
+    return this.held.map(({ holder, fromMs, renewedMs, durationMs, endMs }) => ({
+      fromMs,
+      toMs: endMs ?? Math.min(nowMs, renewedMs + durationMs),
+      label: this.machineOf(computerOf(holder)),
+    }))
+  }
+}
+
+export interface LeaseSampler {
+  intervals(lease: LeaseName): Interval[]
+  holder(lease: LeaseName): string | undefined
+}
+
+/**
+ * Watches the leases of the leaders on every API server directly, until the signal aborts. The first server that reports a version
+ * determines its time, so the loss of one API server or of the balancer hides nothing.
+ */
+export const sampleLeases = (
+  apiServers: ReadonlyMap<string, KubernetesClient>,
+  signal: AbortSignal,
+  machineOf?: (computer: string) => string,
+): LeaseSampler => {
+  const records = new Map(leaseNames.map((name) => [name as string, new LeaseRecord(machineOf)]))
+  const newest = new Map<string, number>()
+  const see = (lease: Lease): void => {
+    const version = Number(lease.metadata.resourceVersion ?? 0)
+    // Slower watches repeat what the fastest one has reported.
+    if (version <= (newest.get(lease.metadata.name) ?? 0)) return
+    newest.set(lease.metadata.name, version)
+    records.get(lease.metadata.name)?.see(lease, monotonicMs())
+  }
+  const follow = async (client: KubernetesClient): Promise<void> => {
+    while (!signal.aborted) {
+      try {
+        const list = await client.list<Lease>(leasesPath, { deadlineMs: 1500, signal })
+        for (const lease of list.items) see(lease)
+        // Every holder renews its lease every few seconds. Without any event, the connection is dead.
+        const options = { deadlineMs: 1500, idleMs: 4000, signal, resourceVersion: list.metadata.resourceVersion ?? '' }
+        for await (const event of client.watch<Lease>(leasesPath, options)) if (event.type !== 'BOOKMARK') see(event.object)
+      } catch (error) {
+        // The server is down or cut off. The other watches continue, and this one reconnects.
+        discardError(error)
+      }
+      if (!signal.aborted) await pause(300)
+    }
+  }
+  for (const client of apiServers.values()) void follow(client)
+  return {
+    intervals: (lease) => records.get(lease)?.intervals(monotonicMs()) ?? [],
+    holder: (lease) => records.get(lease)?.holder(monotonicMs()),
+  }
+}

@@ -1,0 +1,17 @@
+import { guestFile } from '../../../package.js'
+import { runPerl } from './perl-prelude.js'
+
+/**
+ * Reports when a machine gets or loses one IPv4 address. Uses events of the kernel (rtnetlink), which are precise and cost almost nothing.
+ * A dump every second finds missed events. Output lines:
+ *   + MS [SINCE]   the machine has the address; SINCE = its creation time, if it had the address before
+ *   - MS           the address is gone
+ *   . MS 0|1       still running, with or without the address: every `holdingMs` with it, every `idleMs` without
+ */
+const perl = guestFile('probes/address-owner.pl')
+
+/** Shell text for one machine. `address` is an IPv4 address. */
+export const ownerScript = (address: string, idleMs = 500, holdingMs = 50): string => {
+  if (!/^[0-9.]+$/.test(address)) throw new Error(`not an IPv4 address: ${address}`)
+  return runPerl(perl, [address, String(idleMs), String(holdingMs)])
+}

@@ -1,0 +1,257 @@
+import type { Role, Topology } from '../../model/cluster.js'
+import type { Load } from '../../model/event.js'
+import type { Timing } from '../../model/timing.js'
+import type { PropertyVerdict } from '../history/types.js'
+import type { ApplicationReport, ApplicationResult } from './application-report.js'
+import type { Comparison } from './comparison.js'
+import type { Explanation } from './explanation.js'
+import type { FixedTiming } from './former-timing.js'
+import type { Score } from './score.js'
+import type { VirtualIpResult } from './virtual-ip.js'
+
+/** All results of a drill as plain JSON, the only input of every report format. Durations in milliseconds. */
+export interface DrillReport {
+  v: 1
+  /** Version of quorate that ran the drill. */
+  quorate: string
+  cluster: ClusterSummary
+  timing: Timing & FixedTiming
+  computer: ComputerFacts
+  /** Absent in records of releases that always sent the same requests. */
+  load?: Load
+  /** RFC 3339. */
+  startedAt: string
+  tookMs: number
+  /** Seed of all random choices (machines, jitter), to repeat the run. */
+  seed?: number
+  faults: FaultReport[]
+  /** Present with `--probe`. */
+  applications?: ApplicationReport[]
+  untried?: Untried
+  /** The reason, if the drill could not go on. */
+  ended?: string
+  domains: DomainReport[]
+  score: Score
+  comparison?: Comparison
+}
+
+/** Faults that apply to the cluster but were not selected, and the command that runs all of them. */
+export interface Untried {
+  faults: string[]
+  command: string
+}
+
+export interface ClusterSummary {
+  name: string
+  kubernetesVersion: string
+  /** host:port where clients reach the API. */
+  endpoint: string
+  balancer: string
+  topology: Topology
+  /** quorate did not build it. Its timing comes from its configuration, and has no profile. */
+  observed?: true
+  machines: { name: string; address: string; zone?: string; roles: Role[] }[]
+}
+
+/** The computer on which the drill ran. Results from a shared two-core computer differ from those of a data centre. */
+export interface ComputerFacts {
+  /** true = lab machines on this computer, false = hosts over SSH. */
+  lab: boolean
+  cpus: number
+  cpuModel: string
+  memoryBytes: number
+  kernel: string
+  os: string
+  node: string
+}
+
+export type FaultCategory = 'process' | 'machine' | 'network' | 'storage' | 'overload' | 'control'
+
+/** A machine, zone or component whose loss the cluster must survive. */
+export interface Domain {
+  kind: 'machine' | 'zone' | 'component'
+  name: string
+}
+
+export interface FaultReport {
+  /** Id in the fault table: `etcd-leader-kill`. Unique in the report together with the machine. */
+  id: string
+  title: string
+  category: FaultCategory
+  /** Controls test the detection: `must-fail` must be detected, `must-hold` must have no failures. */
+  control?: 'must-fail' | 'must-hold'
+  victim: { role: string; machines: string[] }
+  /** Domains that were completely lost. Empty for faults that only disturb something, for example by dropping packets. */
+  domains: Domain[]
+  predicted: Prediction
+  /** What the fault itself does to the API: it takes all API servers or the endpoint away, or makes them slow. That violates no limit. */
+  apiExpected?: 'lost' | 'unreachable' | 'slow'
+  measured: ProbeResult[]
+  /** The findings of `quorate doctor` that explain the outage. Absent without an outage, or without such a finding. */
+  explainedBy?: Explanation[]
+  /** Present with `--probe`. `verdict` and `reasons` of the fault do not depend on them. */
+  applications?: ApplicationResult[]
+  times: FaultTimes
+  /** Proofs that the fault was active and that it is gone. */
+  effectProof: Proof
+  undoProof: Proof
+  safety: { verdict: 'valid' | 'violated' | 'unknown'; properties: PropertyVerdict[]; acknowledgedWrites: number }
+  virtualIp?: VirtualIpResult
+  redundancy: Redundancy
+  verdict: 'pass' | 'fail' | 'not-evaluated'
+  reasons: Reason[]
+  timeline: Timeline
+  /** One entry for each repetition, including this one. Empty = drilled once. */
+  repeats: Repeat[]
+}
+
+/** Calculated from the timing profile before the drill. null = no limit. */
+export interface Prediction {
+  /** Class of clients that the prediction applies to. */
+  probe: string
+  worstMs: number | null
+  /** The formula with its values. */
+  formula: string
+  /** Short outages repeat until the revert, so `worstMs` limits the longest run of failures, not the time from the first to the last. */
+  repeats?: true
+  /** The fault can cause this many separate outages, at times that nothing predicts. `worstMs` limits each. Absent = one. */
+  outages?: number
+  /** An outage of this length fails even if it was predicted. */
+  seriousMs?: number
+}
+
+/** Results of one class of clients. Classes are never merged, because each fails differently. */
+export interface ProbeResult {
+  /** `new connection`, `kept connection`, `HTTP/2 with ping`, `watch`, `writes`, `DNS`, ... */
+  probe: string
+  /** Longest period of failed requests. */
+  longestMs: number
+  /** From the first to the last failed request. */
+  spanMs: number
+  /** Number of separate outages. */
+  count: number
+  /** Time of the first success after the last failure, on the clock of the timeline. Absent = no failure, or no success afterwards. */
+  returnedMs?: number
+  failed: number
+  total: number
+  /** Share of the requests within `spanMs` that failed, from 0 to 1. Absent without a failure. */
+  failedShare?: number
+  /** Samples that were ignored because the load client itself had stalled. */
+  voided: number
+  /** Failures by stage and cause: {"connect timeout": 12}. */
+  errors: Record<string, number>
+  latency: { before: Percentiles; during: Percentiles; after: Percentiles }
+  /** Uncertainty of the figures above: one interval plus the delay of the load client. */
+  uncertaintyMs: number
+  /** Limit of this class, if it has its own. */
+  budgetMs?: number
+}
+
+/** null = no samples. */
+export interface Percentiles {
+  p50: number | null
+  p95: number | null
+  p99: number | null
+}
+
+/** On the clock of the timeline. Absent = did not happen. */
+export interface FaultTimes {
+  plannedMs: number
+  armedMs?: number
+  effectiveMs?: number
+  healedMs?: number
+  redundancyBackMs?: number
+}
+
+export interface Proof {
+  proven: boolean
+  /** The observation: "pid 4121 gone, systemd restarted it as 4188 after 210 ms". */
+  says: string
+}
+
+export interface Redundancy {
+  back: boolean
+  /** Time from the revert until all checks pass. */
+  tookMs?: number
+  limitMs?: number
+  claims: { id: string; claim: string; verdict: 'True' | 'False' | 'Unknown'; evidence: string }[]
+}
+
+export type ReasonKind =
+  | 'fault-not-effective'
+  | 'fault-not-undone'
+  | 'not-run'
+  | 'service-never-returned'
+  | 'outage-over-budget'
+  | 'outage-serious'
+  | 'connections-rejected'
+  | 'safety-violated'
+  | 'safety-unknown'
+  | 'virtual-ip-split'
+  | 'virtual-ip-unknown'
+  | 'virtual-ip-kept'
+  | 'virtual-ip-left'
+  | 'redundancy-not-back'
+  | 'control-missed'
+  | 'control-disturbed'
+  | 'claim-not-seen'
+  | 'too-few-samples'
+  | 'repeat-failed'
+
+export interface Reason {
+  kind: ReasonKind
+  says: string
+}
+
+export interface DomainReport {
+  domain: string
+  kind: Domain['kind']
+  verdict: 'proven' | 'disproved' | 'not proven'
+  because: string[]
+  /** Ids of the faults that prove this. */
+  faults: string[]
+}
+
+/** All times are on one clock. The report shifts them so that `times.effectiveMs` is zero. */
+export interface Timeline {
+  fromMs: number
+  toMs: number
+  lanes: Lane[]
+}
+
+export type LaneGroup = 'application' | 'probe' | 'virtual-ip' | 'leader' | 'watch' | 'redundancy'
+
+export interface Lane {
+  group: LaneGroup
+  /** `new connection`, `VIP on lb-1`, `etcd leader`. */
+  name: string
+  segments: Segment[]
+  points: Point[]
+}
+
+/**
+ * ok, failing, degraded: a probe. owner: the machine has the virtual IP. holder: `label` is the leader or has the lease. open: a watch is
+ * connected. void: the load client had stalled. missing: a redundant component is down.
+ */
+export interface Segment {
+  fromMs: number
+  toMs: number
+  kind: 'ok' | 'failing' | 'degraded' | 'owner' | 'holder' | 'open' | 'void' | 'missing'
+  label?: string
+}
+
+export interface Point {
+  atMs: number
+  kind: 'failed' | 'event'
+  label?: string
+}
+
+export interface Repeat {
+  victim: string
+  /** Result of the class that the prediction applies to. */
+  longestMs: number
+  spanMs: number
+  failed: number
+  total: number
+  verdict: FaultReport['verdict']
+}

@@ -1,0 +1,11 @@
+import type { Load } from '../../model/event.js'
+import { milliseconds } from './format.js'
+
+const reasons: Record<NonNullable<Load['limitedBy']>, string> = {
+  processor: 'more would take processor time that this computer does not have',
+  cluster: 'the cluster answered more requests too slowly',
+}
+
+/** "120 requests per second, so outages are accurate to 20 ms". */
+export const loadInWords = ({ requestsPerSecond, resolutionMs, limitedBy }: Load): string =>
+  `${requestsPerSecond} requests per second, so outages are accurate to ${milliseconds(resolutionMs)}${limitedBy ? `; ${reasons[limitedBy]}` : ''}`

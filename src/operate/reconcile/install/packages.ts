@@ -1,0 +1,99 @@
+import { labPackages } from '../../../bundle/lab-packages.js'
+import { installedPrograms } from '../../../bundle/pins.js'
+import type { Fleet } from '../../../machine/fleet.js'
+import { guestScript } from '../../../machine/guest-script.js'
+import type { Machine } from '../../../machine/machine.js'
+import { packageScript } from '../../../machine/package-script.js'
+import type { Cluster, MachineSpec } from '../../../model/cluster.js'
+import type { Emit } from '../../../model/event.js'
+import { proxyIn } from '../../../model/proxy.js'
+import { filesOfManagers, installingMark, managerOn } from '../../../steps/packaged-programs.js'
+import { entryUnits } from '../../../steps/units.js'
+import type { VirtualIpManager } from '../../../virtual-ip/manager.js'
+import type { Packages } from '../../../virtual-ip/packages.js'
+
+/** Debian packages of control planes, balancers and workers: a program, its service, and the packages. guest/packages has the names of other systems. */
+const packages: readonly string[] = [
+  'haproxy haproxy.service haproxy',
+  'nft nftables.service nftables',
+  'iptables - iptables',
+  'conntrack - conntrack',
+  'socat - socat',
+  'ethtool - ethtool',
+  'curl - curl',
+  'modprobe - kmod',
+  'pgrep - procps',
+  'ip - iproute2',
+  'openssl - openssl',
+]
+/** Encrypts scheduled backups. */
+const agePackage = 'age - age'
+const nginxPackages = 'nginx nginx.service nginx-light libnginx-mod-stream'
+
+const lineOf = ({ units, packages: { programs, unusedUnits, names } }: VirtualIpManager): string =>
+  [programs.join(','), [...units, ...unusedUnits].join(','), ...names].join(' ')
+
+const packagesFor = (cluster: Cluster, machine: MachineSpec): string[] => {
+  const manager = managerOn(cluster, machine)
+  return [
+    ...packages,
+    ...(proxyIn(cluster) === 'nginx' ? [nginxPackages] : []),
+    ...(manager ? [lineOf(manager)] : []),
+    ...(cluster.backup ? [agePackage] : []),
+  ]
+}
+
+/** Programs whose packages are installed on a machine if they are missing. */
+export const packagedPrograms = (cluster: Cluster, machine: MachineSpec): string[] =>
+  packagesFor(cluster, machine).flatMap((line) => line.slice(0, line.indexOf(' ')).split(','))
+
+/** Kernel settings that render/sysctl.ts and the kubelet can change. Larger tables are not listed, because they do no harm. */
+const settings = [
+  'net.ipv4.tcp_retries2',
+  'net.ipv4.ip_forward',
+  'net.netfilter.nf_conntrack_tcp_timeout_syn_sent',
+  'net.ipv4.ip_nonlocal_bind',
+  'net.ipv4.conf.all.arp_ignore',
+  'net.ipv6.conf.all.forwarding',
+  'net.ipv6.ip_nonlocal_bind',
+  'net.bridge.bridge-nf-call-iptables',
+  'net.bridge.bridge-nf-call-ip6tables',
+  'vm.overcommit_memory',
+  'vm.panic_on_oom',
+  'kernel.panic',
+  'kernel.panic_on_oops',
+]
+
+const labArchive = '/var/lib/quorate/install/packages.tar'
+
+/** Sends a repository to a lab machine that lacks these packages. Returns its path there, or nothing. */
+const sendPackages = async (machine: Machine, wanted: Packages, emit: Emit, signal?: AbortSignal): Promise<string> => {
+  const { stdout } = await machine.sh(
+    `{ [ ! -e ${installingMark} ] && ls ${wanted.programs.join(' ')} >&2; } || sed -n 's/^VERSION_CODENAME=//p' /etc/os-release`,
+  )
+  const suite = stdout.trim()
+  if (suite === '') return ''
+  await machine.upload(await labPackages(suite, wanted, { emit, signal }), labArchive)
+  return labArchive
+}
+
+/** Records the state of the host for `quorate leave`, then installs missing packages, without changes to running services. */
+export const installPackages = async (
+  cluster: Cluster,
+  fleet: Fleet,
+  spec: MachineSpec,
+  emit: Emit,
+  signal?: AbortSignal,
+): Promise<void> => {
+  const machine = fleet.machine(spec.name)
+  const manager = managerOn(cluster, spec)
+  const archive = fleet.isLab && manager ? await sendPackages(machine, manager.packages, emit, signal) : ''
+  const script =
+    guestScript('install/remember-host.sh', {
+      programs: installedPrograms().join(' '),
+      settings: settings.join(' '),
+      written: filesOfManagers.join(' '),
+      units: [...entryUnits, 'containerd.service'].join(' '),
+    }) + packageScript('install/packages.sh', { wanted: packagesFor(cluster, spec).join('\n'), archive })
+  await machine.sh(script, { timeoutMs: 600_000 })
+}

@@ -1,0 +1,17 @@
+import { problemCodes } from '../../model/problem-codes.js'
+import { hasOldAuthorities, renewAuthorities } from '../../pki/renew-authorities.js'
+import type { KeyEdit } from './plan/round.js'
+
+/** Issues authorities that expire within `withinMs` again, and tells the operator who else needs them. */
+export const renewOldAuthorities =
+  (withinMs: number): KeyEdit =>
+  async (pki, emit) => {
+    const names = await renewAuthorities(pki, withinMs, Date.now())
+    if (names.length === 0) return
+    const text = `the certificate authorities ${names.join(', ')} get new certificates with the same keys. What to do afterwards: quorate explain ${problemCodes['authority-expired']}`
+    emit({ type: 'note', level: 'warning', text })
+  }
+
+/** That edit, if the keys in `pki` need it. */
+export const renewalIfDue = async (pki: string, withinMs: number): Promise<KeyEdit[]> =>
+  (await hasOldAuthorities(pki, withinMs, Date.now())) ? [renewOldAuthorities(withinMs)] : []

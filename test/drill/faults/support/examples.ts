@@ -1,0 +1,35 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { loadCluster } from '../../../../src/config/load.js'
+import { scopeOf } from '../../../../src/drill/faults/scope.js'
+import { fakeFleet } from '../../../../src/machine/fake.js'
+import { type Cluster, controlPlanes, nodes } from '../../../../src/model/cluster.js'
+
+const folder = resolve(import.meta.dirname, '../../../../examples')
+/** An example with files that only its user has. */
+const ownEtcd = 'your-own-etcd.yaml'
+
+const load = (name: string): Cluster => {
+  const { cluster } = loadCluster(readFileSync(join(folder, name), 'utf8'), join(folder, name))
+  if (!cluster) throw new Error(`${name} is refused`)
+  // For a hosted control plane, the scope of its drill.
+  return cluster.hosted ? scopeOf({ cluster, fleet: nobody }, { cluster: cluster.hosted.host, fleet: nobody }).cluster : cluster
+}
+const nobody = fakeFleet([])
+
+/** Every example of a cluster, by its name without extension. */
+export const examples: ReadonlyMap<string, Cluster> = new Map(
+  readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.yaml') && name !== ownEtcd && /^kind: Cluster$/m.test(readFileSync(join(folder, name), 'utf8')))
+    .map((name) => [name.replace(/\.yaml$/, ''), load(name)]),
+)
+
+/** Machines that run the API servers of a healthy cluster. */
+export const serversOf = (cluster: Cluster): string[] =>
+  (cluster.hosted ? nodes(cluster.hosted.host) : controlPlanes(cluster)).map((m) => m.name)
+
+export const example = (name: string): Cluster => {
+  const found = examples.get(name)
+  if (!found) throw new Error(`no example ${name}`)
+  return found
+}

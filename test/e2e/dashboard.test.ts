@@ -1,0 +1,61 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { createInterface } from 'node:readline'
+import { expect, it, onTestFinished } from 'vitest'
+import { initText } from '../../src/config/init.js'
+import { openLab } from '../../src/lab/lab.js'
+import { packageProgram } from '../../src/package.js'
+import { drawnWith, openPage, startBrowser } from '../dashboard/page/browser.js'
+import { endChild } from '../end-child.js'
+import { clusters } from './clusters.js'
+import { machinesOnly } from './support.js'
+
+const name = 't-dashboard'
+const { state, cwd, write, ok, ssh } = clusters(name)
+const file = write(name, initText({ name, controlPlanes: 3, workers: 1, balancers: 2, zones: 3 }))
+const patiently = { timeout: 240_000 }
+
+it('shows how the virtual IP leaves a machine without power, the remedy, and the repair', async () => {
+  await ok(['up', file])
+  const server = spawn(process.execPath, [packageProgram('cli/main'), 'dashboard', file, '--no-open'], {
+    cwd,
+    env: { ...process.env, QUORATE_STATE: state },
+    stdio: ['ignore', 'pipe', 'inherit'],
+  })
+  onTestFinished(() => endChild(server))
+  const [url] = await once(createInterface({ input: server.stdout }), 'line', { signal: AbortSignal.timeout(patiently.timeout) })
+  const browser = await startBrowser()
+  onTestFinished(() => browser.close())
+  const { page, complaints } = await openPage(browser, url)
+  const headline = () => page.locator('h1').textContent()
+  const spare = () => page.locator('.layer .figure b').allTextContents()
+  const hasAddress = async (machine: string): Promise<boolean> => (await ssh(file, machine, 'ip -o addr')).includes(' 10.99.0.10/')
+
+  await expect.poll(headline, patiently).toBe(`${name} is redundant`)
+  await expect.poll(() => drawnWith(page, 'data-holds'), patiently).toHaveLength(1)
+  expect(await spare()).toEqual(['1', '2', '1'])
+  const [holder, standby] = (await hasAddress('lb-1')) ? ['lb-1', 'lb-2'] : ['lb-2', 'lb-1']
+  expect(await drawnWith(page, 'data-holds')).toEqual([holder])
+
+  const lab = openLab(machinesOnly(name, 0, '10.99.0.0/24'), state)
+  onTestFinished(() => lab.fleet.close())
+  await lab.powerOff(holder)
+  const stoppedMs = performance.now()
+  await page.locator(`[data-machine=${standby}][data-holds]`).waitFor(patiently)
+  console.log(`The page showed the new holder ${Math.round(performance.now() - stoppedMs)} ms after the power loss.`)
+  expect(await hasAddress(standby)).toBe(true)
+  await expect.poll(() => drawnWith(page, 'data-holds'), patiently).toEqual([standby])
+  await expect.poll(() => drawnWith(page, 'data-mark=bad'), patiently).toEqual([holder])
+  await expect.poll(spare, patiently).toEqual(['0', '2', '1'])
+  expect(await headline()).toBe(`${name} serves, but one more failure can stop it`)
+
+  const remedy = page.locator('.hero .command code').first()
+  await expect.poll(() => remedy.textContent(), patiently).toMatch(/^quorate up /)
+  await ok(((await remedy.textContent()) ?? '').split(' ').slice(1))
+  await expect.poll(headline, patiently).toBe(`${name} is redundant`)
+  await expect.poll(() => page.getByRole('region', { name: 'quorate up' }).textContent(), patiently).toContain('done')
+  expect(complaints).toEqual([])
+
+  server.kill('SIGINT')
+  await expect.poll(() => page.getByRole('status').textContent()).toContain('Disconnected')
+})

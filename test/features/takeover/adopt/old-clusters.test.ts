@@ -1,0 +1,80 @@
+import { describe, expect, it } from 'vitest'
+import { parse } from 'yaml'
+import { loadCluster } from '../../../../src/config/load.js'
+import { describeCluster } from '../../../../src/features/takeover/adopt/cluster-file.js'
+import { otherKind } from '../../../../src/features/takeover/adopt/foundation.js'
+import { takesOverContainers } from '../../../../src/features/takeover/steps/kept-programs.js'
+import { validated } from '../../../config/validated.js'
+import { kubeadmCluster } from './survey.js'
+
+const adopt = ({ version = 'v1.33.1', etcd = '3.5.21', os = 'ubuntu 24.04', runtime = 'containerd://1.7.24', worker = version }) => {
+  const { survey, editPod, node } = kubeadmCluster(3)
+  survey.api.version = version
+  for (const pod of ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'])
+    editPod(pod, (container) => Object.assign(container, { image: `registry.k8s.io/${pod}:${version}` }))
+  for (const member of survey.etcd) member.version = etcd
+  for (const { name, live } of survey.hosts) {
+    live.os = os
+    node(name).status.nodeInfo = { kubeletVersion: name === 'w-1' ? worker : version, containerRuntimeVersion: runtime }
+  }
+  const { text, obstacles } = describeCluster(survey, { name: 'kubernetes', folders: { plain: '/files', secret: '/secret' } })
+  return { text, ways: [...new Set([...otherKind(survey), ...obstacles].map(({ next }) => next))] }
+}
+
+describe('adopt', () => {
+  it.each([
+    ['v1.31.0', '3.5.15', '3.5'],
+    ['v1.32.2', '3.5.19', '3.5'],
+    ['v1.33.0', '3.5.21', '3.5'],
+    ['v1.34.7', '3.6.5', undefined],
+    ['v1.35.1', '3.6.6', undefined],
+    ['v1.37.2', '3.7.0', '3.7'],
+  ])('accepts %s and keeps its etcd %s', (version, etcd, kept) => {
+    const { text, ways } = adopt({ version, etcd })
+    expect(ways).toEqual([])
+    expect(parse(text).spec.etcd?.version).toBe(kept)
+    expect(loadCluster(text, 'cluster.yaml').problems.filter(({ severity }) => severity === 'error')).toEqual([])
+  })
+
+  it.each(['ubuntu 22.04', 'ubuntu 24.10', 'ubuntu 26.04', 'debian 12'])('accepts %s', (os) => {
+    expect(adopt({ os }).ways).toEqual([])
+  })
+
+  it('records a kubelet that is three minor versions behind', () => {
+    const { text, ways } = adopt({ worker: 'v1.30.2' })
+    expect(ways).toEqual([])
+    expect(parse(text).spec.machines.map(({ keep }) => keep.kubeletVersion)).toEqual([undefined, undefined, undefined, 'v1.30.2'])
+  })
+
+  it.each([
+    [{ version: 'v1.30.5' }, /^upgrade it with kubeadm to v1\.31 first.*adopt --observe/],
+    [{ worker: 'v1.29.9' }, /upgrade its kubelet/],
+    [{ etcd: '3.5.9' }, /update etcd to 3\.5\.11/],
+    [{ os: 'ubuntu 20.04' }, /upgrade its operating system/],
+    [{ runtime: 'cri-o://1.33.0' }, /migrate the node to containerd/],
+  ])('names the way from %o', (cluster, way) => {
+    expect(adopt(cluster).ways).toEqual([expect.stringMatching(way)])
+  })
+})
+
+it.each([
+  ['kubernetesVersion: v1.33.4', ['Q1904']],
+  ['kubernetesVersion: v1.33.4\netcd: { version: "3.7" }', ['Q1903', 'Q1904']],
+  ['kubernetesVersion: v1.33.4\nsecurity: { profile: hardened }', ['Q1903', 'Q1904']],
+  ['kubernetesVersion: v1.34.3\netcd: { version: "3.5" }', []],
+  ['kubernetesVersion: v1.35.0\netcd: { version: "3.5" }', ['Q1903']],
+])('a file with %j has the problems %j', async (spec, codes) => {
+  expect((await validated(spec)).codes.filter((code) => code.startsWith('Q19')).sort()).toEqual(codes)
+})
+
+it.each([
+  ['2.4.0', '2.4.2', true],
+  ['2.3.8', '2.4.2', true],
+  ['1.7.32', '2.0.0', true],
+  ['1.7.32', '2.4.2', false],
+  ['2.2.1', '2.4.2', false],
+  ['2.5.0', '2.4.2', false],
+  ['an unknown version', '2.4.2', false],
+])('containers of containerd %s go on under %s: %s', (from, to, goOn) => {
+  expect(takesOverContainers(from, to)).toBe(goOn)
+})
